@@ -131,8 +131,8 @@ pub static TOPIC_KEYS: &[TopicKey] = &[
 /// Keys that Kafka lacks. They are listed only if they are set, so that tools do not copy them to Kafka.
 #[rustfmt::skip]
 pub static UNLISTED_TOPIC_KEYS: &[TopicKey] = &[
-    key("backup.enable", Boolean, "false", &[],
-        "Whether backups copy the topic's records. Not setting it differs from false: backups then copy tiered, compacted and repartition topics, or all with bucket.backup.all.topics."),
+    key("backup.enable", Boolean, "true", &[],
+        "Whether backups copy the topic's records. If it is not set, bucket.backup.all.topics decides."),
     key("confluent.key.schema.validation", Boolean, "false", &[],
         "Confluent's key: true means schema.validation.key=id, unless that key is set."),
     key("confluent.key.subject.name.strategy", OneOf(STRATEGY_CLASSES), "TopicNameStrategy", &[],

@@ -6,7 +6,7 @@
 //! | [`link`] | copies of another cluster's topics |
 //! | [`scrub`] | finds corruption in logs and objects, and repairs it from other copies |
 //!
-//! None of them imports another, and no Produce or Fetch calls them. Without a bucket, there are no backups, and the scrub
+//! Only the scrub imports another, and no Produce or Fetch calls them. Without a bucket, there are no backups, and the scrub
 //! reads only the disks.
 
 #![expect(missing_docs, reason = "`weir_node` needs fields and constructors whose names and types say all")]

@@ -7,24 +7,13 @@ pub mod tiering;
 
 use std::sync::{Arc, OnceLock};
 
-use ahash::AHashMap;
-use parking_lot::Mutex;
-use weir_config::in_metadata::is_repartition;
-use weir_protocol::ids::Offset;
-
-use crate::partition::{Partition, PartitionKey};
 use tiering::Tiering;
-
-/// For each partition, the offset up to which a client has last had this broker delete records.
-pub type Trims = Mutex<AHashMap<PartitionKey, Offset>>;
 
 /// A broker's handles to its work with the bucket.
 #[derive(Default)]
 pub struct Durability {
     /// Set before the first request, if the node has a bucket.
     tiering: OnceLock<Arc<Tiering>>,
-    /// Each backup reads them. Empty without a bucket.
-    pub trims: Arc<Trims>,
 }
 
 impl Durability {
@@ -36,12 +25,5 @@ impl Durability {
     /// Tiered storage, if the node has a bucket.
     pub fn tiering(&self) -> Option<&Arc<Tiering>> {
         self.tiering.get()
-    }
-
-    /// Notes that a client deletes records, so that the last backup with them is not thinned. Kafka Streams does so all the time.
-    pub(crate) fn on_trim(&self, partition: &Partition, before: Offset) {
-        if self.tiering().is_some() && !is_repartition(&partition.topic().name) {
-            self.trims.lock().insert(partition.key(), before);
-        }
     }
 }

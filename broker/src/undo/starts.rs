@@ -87,7 +87,7 @@ pub(super) async fn release(broker: &Broker, image: &MetadataImage) {
         {
             continue;
         }
-        broker.durability.on_trim(&partition, before);
+
         if partition.is_tiered() || partition.pointer().is_some() {
             let Some(tiering) = broker.durability.tiering() else { continue };
             if tiering.commit_start(&partition, before).await.is_err() {

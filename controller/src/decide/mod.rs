@@ -144,7 +144,7 @@ pub use report_logs::{
     LogReport, MAX_REPORTED_EPOCHS, Report, ReportLogsRequest, ReportLogsResponse, awaits_reports, missing_reports,
 };
 pub use restore::{RESTORE_EPOCH_MARGIN, RestoreRequest, RestoreResponse};
-pub use restore_topic::{EarlierStart, RestoreTopicRequest, UndoTrimRequest, UndoTrimResponse};
+pub use restore_topic::RestoreTopicRequest;
 pub use scram_credentials::{
     AlterScramCredentialsRequest, AlterScramCredentialsResponse, CredentialChange, StoreFirstCredentialsRequest,
     StoreFirstCredentialsResponse,
@@ -413,7 +413,7 @@ requests! {
     /// Create a topic from a backup.
     RestoreTopic(RestoreTopicRequest) -> CreateTopicResult = restore_topic::decide;
     /// Give the partitions of a tiered topic their earlier starts back.
-    UndoTrim(UndoTrimRequest) -> UndoTrimResponse = restore_topic::undo_trim;
+
     /// Hide records, or take a change back, or make it final.
     Undo(UndoRequest) -> UndoResponse = undo::decide;
     /// Change a link, or its topics.

@@ -1,9 +1,7 @@
-//! RestoreTopic (Weir's own): creates a topic together with the pointers to the records of a backup. UndoTrim: gives the
-//! partitions of a tiered topic their earlier starts back.
+//! RestoreTopic (Weir's own): creates a topic together with the pointers to the records of a backup.
 //!
-//! Both borrow the backup in the same change, so the cluster keeps its objects until later backups reach them.
+//! It borrows the backup in the same change, so the cluster keeps its objects until later backups reach them.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -17,7 +15,7 @@ use super::{ApiError, Context, CreateTopicResult, CreatedTopic, Decision, NewTop
 use crate::image::{BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, MetadataImage};
 use crate::record::{
     BackupId, BorrowedBackup, BucketPointer, BucketPointerRecord, MetadataRecord, RestoreStage, TopicOrigin,
-    TopicOriginRecord, VisibleStart, VisibleStartRecord,
+    TopicOriginRecord,
 };
 
 /// The most partitions of a restored topic. Their records must fit one change.
@@ -46,33 +44,6 @@ pub struct RestoreTopicRequest {
     /// Whether to check the request without changing anything.
     pub validate_only: bool,
 }
-
-/// Lowers the starts of partitions.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UndoTrimRequest {
-    /// The topic.
-    pub topic_id: TopicId,
-    /// The backup that has the earlier records.
-    pub backup: BackupId,
-    /// One for each partition.
-    pub moves: Vec<EarlierStart>,
-    /// The present time.
-    pub now_ms: i64,
-}
-
-/// The change of one pointer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EarlierStart {
-    /// The partition.
-    pub partition: PartitionIndex,
-    /// The pointer from which the new one was made.
-    pub before: BucketPointer,
-    /// The new pointer.
-    pub after: BucketPointer,
-}
-
-/// The partitions whose pointer has moved meanwhile, and which therefore stay as they are.
-pub type UndoTrimResponse = Result<Vec<PartitionIndex>, ApiError>;
 
 pub(super) fn decide(
     image: &MetadataImage,
@@ -151,65 +122,6 @@ fn create(
         return Err(ApiError::new(ErrorCode::InvalidConfig, message));
     }
     Ok(created)
-}
-
-pub(super) fn undo_trim(
-    image: &MetadataImage,
-    request: &UndoTrimRequest,
-    _context: &mut Context<'_>,
-) -> Decision<UndoTrimResponse> {
-    let mut records = Vec::new();
-    match lower_starts(image, request, &mut records) {
-        Ok(moved) => Decision { records, response: Ok(moved) },
-        Err(error) => Decision::unchanged(Err(error)),
-    }
-}
-
-fn lower_starts(
-    image: &MetadataImage,
-    request: &UndoTrimRequest,
-    records: &mut Vec<MetadataRecord>,
-) -> UndoTrimResponse {
-    let UndoTrimRequest { topic_id, backup, now_ms, .. } = *request;
-    check_cluster(image)?;
-    let Some(topic) = image.topic(topic_id).filter(|topic| image.is_tiered(&topic.name)) else {
-        return Err(refused("The topic was deleted meanwhile, or is no longer tiered."));
-    };
-    let mut seen = BTreeSet::new();
-    let mut moved = Vec::new();
-    for &EarlierStart { partition, before, after } in &request.moves {
-        if !seen.insert(partition) {
-            return Err(refused("There are two moves for one partition."));
-        }
-        if image.undo().first_kept(topic_id, partition).is_some() {
-            return Err(refused(
-                "The brokers still have later records that were deleted. Undo that first: see `weir undo`.",
-            ));
-        }
-        let change = PointerChange::Replace { before: Some(before), after };
-        match change.apply(image.bucket().pointer(topic_id, partition), image.bucket().state()) {
-            Ok(pointer) => {
-                let offset = pointer.start.offset;
-                let visible = image.undo().visible_start(topic_id, partition).filter(|start| start.offset > offset);
-                let lowered = visible.map(|start| VisibleStart { offset, ..start });
-                records.extend(lowered.map(|start| VisibleStartRecord { topic_id, partition, start }.into()));
-                records.push(BucketPointerRecord { topic_id, partition, pointer: Some(pointer) }.into());
-            }
-            Err(_) => moved.push(partition),
-        }
-    }
-    if !records.is_empty() {
-        let earlier = image.bucket().origin(topic_id);
-        let origin = TopicOrigin {
-            ancestors: earlier.map(|origin| origin.ancestors.clone()).unwrap_or_default(),
-            name: topic.name.clone(),
-            backup,
-            first_own_epoch: earlier.map_or(LeaderEpoch::NONE, |origin| origin.first_own_epoch),
-            after_number: 0,
-        };
-        note_origin(image, topic_id, origin, now_ms, records);
-    }
-    Ok(moved)
 }
 
 fn check_cluster(image: &MetadataImage) -> Result<(), ApiError> {

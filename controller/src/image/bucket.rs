@@ -67,6 +67,12 @@ impl BucketImage {
         self.pointers.iter().map(|(key, pointer)| (*key, pointer))
     }
 
+    /// The same image with further pointers, which the metadata do not have.
+    pub fn with_pointers(mut self, pointers: impl IntoIterator<Item = (Key, BucketPointer)>) -> Self {
+        self.pointers.extend(pointers);
+        self
+    }
+
     /// The partitions of a topic that have a pointer.
     pub(super) fn keys_of(&self, topic_id: TopicId) -> Vec<Key> {
         let all = (topic_id, PartitionIndex(0))..=(topic_id, PartitionIndex(i32::MAX));

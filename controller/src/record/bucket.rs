@@ -9,8 +9,7 @@ use super::{RecordBody, WEIR_RECORD_TYPES_START};
 
 /// The offsets of a partition that are in the bucket, and the manifest that lists their parts.
 ///
-/// The start goes back only if a trimmed topic is restored. Only the end of a failover drill moves the end back, and lets
-/// the records between them change.
+/// Only the end of a failover drill moves the end back, and lets the records between them change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BucketPointer {
     /// Moved by retention and DeleteRecords.

@@ -1,9 +1,7 @@
-//! RestoreTopic and UndoTrim: a topic comes back with its pointers, and borrows its backup.
+//! RestoreTopic: a topic comes back with its pointers, and borrows its backup.
 
 use uuid::Uuid;
-use weir_controller::decide::{
-    ControllerResponse, EarlierStart, NewTopic, RestoreRequest, RestoreTopicRequest, UndoTrimRequest,
-};
+use weir_controller::decide::{ControllerResponse, NewTopic, RestoreRequest, RestoreTopicRequest};
 use weir_controller::image::{BUCKET_VERSION_FEATURE, ConfigResource, MetadataImage};
 use weir_controller::record::{
     BackupId, BackupsRecord, BucketPointer, BucketPointerRecord, FeatureLevelRecord, PointerEnd, PointerStart,
@@ -101,21 +99,4 @@ fn pointers_to_copies_stay_until_a_backup_has_begun_after_the_restore() {
         cluster.image.bucket().pointer(RESTORED, FIRST).is_some()
     });
     assert_eq!(has_pointer, [true, false]);
-}
-
-#[test]
-fn a_start_goes_back_only_from_the_pointer_that_was_read() {
-    let mut cluster = cluster(2).with_topic("orders", ORDERS, &[&[1]]).with_config(
-        ConfigResource::topic("orders"),
-        "remote.storage.enable",
-        "true",
-    );
-    cluster.apply(BucketPointerRecord { topic_id: ORDERS, partition: FIRST, pointer: Some(pointer(6)) });
-    let starts = [5, 6].map(|read| {
-        let moves = vec![EarlierStart { partition: FIRST, before: pointer(read), after: pointer(1) }];
-        cluster.decide(UndoTrimRequest { topic_id: ORDERS, backup: backup(3), moves, now_ms: 5 });
-        let bucket = cluster.image.bucket();
-        (bucket.pointer(ORDERS, FIRST).unwrap().start.offset.get(), bucket.backups().borrowed.len())
-    });
-    assert_eq!(starts, [(6, 0), (1, 1)]);
 }

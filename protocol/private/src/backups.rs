@@ -86,20 +86,8 @@ pub struct ListedBackup {
     pub generation: u32,
     /// The size of its metadata, without any records.
     pub head_bytes: u64,
-    /// The reason why it is kept although older backups are thinned.
-    pub kept_for: Option<KeptFor>,
-}
-
-/// The reason why a backup is kept for the whole retention.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum KeptFor {
-    /// `weir backup create` has made it.
-    Request,
-    /// It is the last one before a topic, or its records in the bucket, were deleted.
-    Deletion,
-    /// It is the last one before a trim, or before a retention was shortened.
-    Trim,
+    /// Whether `weir backup create` has made it. It is then kept for the whole retention.
+    pub is_requested: bool,
 }
 
 /// The backups that a cluster gives up when it reclaims its bucket.

@@ -15,6 +15,13 @@ pub enum TopicRestoreRequest {
         /// The topic's present name.
         topic: String,
     },
+    /// Reads the offsets that a group had in a backup.
+    OffsetsOfGroup {
+        /// The group.
+        group: String,
+        /// The backup is the newest of this time or before.
+        at_ms: i64,
+    },
     /// Asks which topics a restore could bring back if they were deleted now.
     Coverage {
         /// Their names.
@@ -29,6 +36,8 @@ pub enum TopicRestoreAnswer {
     Restored(Restored),
     /// The offsets of groups.
     GroupOffsets(GroupOffsets),
+    /// The offsets of one group.
+    OffsetsOfGroup(OffsetsOfGroup),
     /// `None` if the cluster has no backup from which it can restore a topic.
     Coverage(Option<Coverage>),
 }
@@ -43,7 +52,7 @@ impl Question for TopicRestoreRequest {
 pub struct RestoreTopic {
     /// Its name in the backup.
     pub name: String,
-    /// The backup is the newest of this time or before. By default it is the newest that has what is gone.
+    /// The backup is the newest of this time or before. By default it is the newest that has a deleted topic of this name.
     pub at_ms: Option<i64>,
     /// Another name for it.
     pub new_name: Option<String>,
@@ -77,8 +86,7 @@ pub struct Restored {
     pub former_defaults: Vec<(String, String)>,
     /// The times of later backups that were skipped because they are damaged.
     pub damaged_ms: Vec<i64>,
-    /// The time of an older backup that has other records under this name.
-    pub older_backup_ms: Option<i64>,
+
     /// Whether the backup has expired during the restore, so that objects may be missing.
     pub has_expired: bool,
 }
@@ -89,7 +97,7 @@ pub struct Restored {
 pub enum Change {
     /// A topic with a new id has the backup's records.
     Created,
-    /// The topic has its earlier start back, and keeps its later records.
+    /// An undo has given the topic its earlier records back. It keeps its later ones.
     InPlace,
     /// An earlier request has made the change.
     None,
@@ -115,6 +123,15 @@ pub struct GroupOffsets {
     pub hidden: usize,
     /// The number of partitions of `__consumer_offsets` whose copy is lost.
     pub unreadable_partitions: usize,
+}
+
+/// The committed offsets of one group in a backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OffsetsOfGroup {
+    /// The time of the backup.
+    pub backup_ms: i64,
+    /// The offsets in each topic that still has the records of that time, and that the caller may describe.
+    pub topics: Vec<(String, Vec<Committed>)>,
 }
 
 /// A committed offset.

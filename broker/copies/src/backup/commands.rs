@@ -23,12 +23,8 @@ impl Backups {
                 cut_ms: head.cut_ms,
                 generation: generation::ordinal(head.generation),
                 head_bytes: listed.binary_search_by(|it| it.name.cmp(&path)).map_or(0, |at| listed[at].size),
-                kept_for: notes
-                    .iter()
-                    .flat_map(|notes| &notes.pins)
-                    .find(|pin| pin.head == *head)
-                    .map(|pin| pin.kept_for),
-            }
+                is_requested: notes.as_ref().is_some_and(|notes| notes.requested.contains(head)),
+}
         });
         let problem = match self.tiering.store.standing() {
             Standing::Own | Standing::Proved => self.trouble().map(|trouble| trouble.what),
@@ -37,7 +33,7 @@ impl Backups {
         Ok(BackupAnswer::List(BackupList {
             backups: backups.collect(),
             retention_ms: self.retention_ms(),
-            topics_without_copy: self.topics_without_copy(notes.as_ref()),
+            topics_without_copy: self.topics_without_copy(),
             problem,
         }))
     }
@@ -51,10 +47,7 @@ impl Backups {
         match self.request(Purpose::Command, ticket).await? {
             Progress::Waiting { ticket, failure } => Ok(BackupAnswer::Waiting { ticket, failure }),
             Progress::Complete { cut_ms } => {
-                let listed = self.tiering.reads().list_folder(&HeadName::folder(self.cluster_id())).await;
-                let newest = listed.ok().and_then(|listed| HeadName::all_in(&listed).pop());
-                let topics_without_copy = self.topics_without_copy(self.notes_of(newest).await.as_ref());
-                Ok(BackupAnswer::Created { cut_ms, topics_without_copy })
+                Ok(BackupAnswer::Created { cut_ms, topics_without_copy: self.topics_without_copy() })
             }
         }
     }
@@ -63,14 +56,7 @@ impl Backups {
         self.read_head(head?).await.ok()??.notes
     }
 
-    /// Judges by the setting with which the newest backup was made, because the driver's file may differ from this broker's.
-    fn topics_without_copy(&self, notes: Option<&Notes>) -> Vec<String> {
-        let image = self.node.image();
-        let mut coverage = Coverage::of(&self.node, &image);
-        let mut settings = notes.into_iter().flat_map(|notes| &notes.settings);
-        if let Some((_, value)) = settings.find(|(name, _)| name == "bucket.backup.all.topics") {
-            coverage.all_topics = value == "true";
-        }
-        coverage.topics_without_copy(&self.node)
+    fn topics_without_copy(&self) -> Vec<String> {
+        Coverage::of(&self.node, &self.node.image()).topics_without_copy(&self.node)
     }
 }

@@ -1,43 +1,47 @@
-//! Copies a broker's partitions up to the cut, and reuses the copies of the last backup.
+//! Copies a broker's partitions up to the cut, and continues the copies of the last backup.
 //!
-//! The copies of a compacted log are what a consumer would have read, so compaction owes them what it owes a consumer: the
-//! tombstones and markers after a copy stay for `delete.retention.ms`. After that time a copy is continued only by batches
+//! The copy of a compacted log is what a consumer would have read, so compaction owes it what it owes a consumer: the
+//! tombstones and markers after it stay for `delete.retention.ms`. After that time a copy is continued only by batches
 //! without a gap, and otherwise the log is copied anew.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use ahash::AHashMap;
 use bytes::{Bytes, BytesMut};
-use weir_broker::durability::tiering::{OBJECT_BYTES, Store, new_object_id, on_disk};
+use futures_util::stream::{self, FuturesUnordered, StreamExt};
+use weir_broker::durability::tiering::{
+    OBJECT_BYTES, Tiering, copy_key, is_of_object, new_object_id, on_disk, pack_manifests,
+};
 use weir_broker::partition::{Partition, PartitionKey};
-use weir_bucket::Buffers;
-use weir_bucket::layout::{CHUNK_BYTES, Folder};
-use weir_controller::record::BucketPointer;
-use weir_protocol::bucket::{Extent, ObjectId};
+use weir_bucket::layout::{CHUNK_BYTES, DataObject, Folder, Manifest, Part};
+use weir_bucket::{BucketError, Buffers};
+use weir_controller::record::{BucketPointer, PointerEnd};
+use weir_protocol::bucket::ObjectId;
 use weir_protocol::clock::now_ms;
-use weir_protocol::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
-use weir_protocol::ordered::Ordered;
-use weir_protocol::records::{EndTransactionMarker, RecordIter, batches};
+use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::log::Log;
 
-use super::head::{Copied, Saved, Uncommitted};
+use super::head::{LogCopy, Saved};
+use super::lost::output::covering;
+use super::scan::{Scanned, scan};
 use super::steps::{Done, End, Kind};
 
-/// The most that a broker copies in one attempt. The next one goes on from there, with a later cut.
-const MAX_ATTEMPT_BYTES: u64 = 1 << 30;
+/// The time for which a broker copies in one attempt. The next one goes on from there, with a later cut.
+const MAX_ATTEMPT_TIME: Duration = Duration::from_secs(60);
 
 /// The largest log that is copied anew only to erase what compaction has removed. No backup completes before that copy has.
-const MAX_ERASED_BYTES: u64 = MAX_ATTEMPT_BYTES / 2;
+const MAX_ERASED_BYTES: u64 = 512 << 20;
 
-/// Copies may exceed twice the size of their log by this much.
+/// A copy may exceed twice the size of its log by this much.
 const SLACK_BYTES: u64 = 64 << 10;
 
-/// The most copies of a log, beside one for each MiB.
-const MAX_SMALL_COPIES: u64 = 32;
+/// The most objects that are in memory and on their way at a time.
+const PARALLEL_OBJECTS: usize = 3;
 
-/// The largest record of a control batch.
-const MAX_CONTROL_BYTES: usize = 64 << 10;
+/// The most manifests that are read at a time.
+const PARALLEL_MANIFESTS: usize = 32;
 
 /// A partition at the cut.
 pub(super) struct Noted {
@@ -51,182 +55,146 @@ pub(super) struct Noted {
     pub(super) partition: Arc<Partition>,
 }
 
+/// The terms of one attempt's copies.
+#[derive(Clone, Copy)]
+pub(super) struct Terms {
+    /// The sweep number of its objects.
+    pub(super) sweep: u32,
+    pub(super) cut_ms: i64,
+    /// Whether this broker has a master key.
+    pub(super) encrypts: bool,
+    /// The records that compaction has dropped leave a copy once in this time.
+    pub(super) erasure_ms: i64,
+}
+
+/// A copy, with its manifest if parts may be added.
+pub(super) struct Draft {
+    pub(super) copy: LogCopy,
+    pub(super) manifest: Option<Manifest>,
+}
+
 /// The copying of one attempt.
 pub(super) struct Copier {
-    number: u32,
-    cut_ms: i64,
-    /// Whether this broker has a master key.
-    encrypts: bool,
-    /// The records that a log has dropped leave its copies once in this time.
-    erasure_ms: i64,
-    earlier: AHashMap<PartitionKey, Vec<Copied>>,
-    /// The partitions that wait, with their copies once their turn has begun.
-    jobs: VecDeque<(Noted, Option<Vec<Copied>>)>,
-    saved: Vec<Saved>,
-    written_bytes: u64,
+    terms: Terms,
+    deadline: Instant,
+    waiting: VecDeque<(Noted, Draft)>,
+    copied: Vec<(Noted, Draft)>,
     failure: Option<String>,
 }
 
-/// An object of copies that is being filled.
-pub(super) struct CopyObject {
-    pub(super) id: ObjectId,
-    pub(super) pieces: Vec<Bytes>,
-    size: u32,
-}
-
-impl CopyObject {
-    /// An empty object of the backup with this number.
-    pub(super) fn new(number: u32) -> Self {
-        Self { id: new_object_id(number), pieces: Vec::new(), size: 0 }
-    }
-
-    /// Its size so far, in bytes.
-    pub(super) fn size(&self) -> u32 {
-        self.size
-    }
-
-    pub(super) fn add(&mut self, batches: Bytes) -> Extent {
-        let at = Extent { object: self.id, position: self.size, length: batches.len() as u32 };
-        self.size += at.length;
-        self.pieces.push(batches);
-        at
-    }
-}
-
 impl Copier {
-    pub(super) fn new(
-        number: u32,
-        cut_ms: i64,
-        encrypts: bool,
-        erasure_ms: i64,
-        mut earlier: AHashMap<PartitionKey, Vec<Copied>>,
-    ) -> Self {
-        // The plain copies of an idle log would stay in the bucket for good.
-        earlier.retain(|_, copies| !encrypts || copies.iter().all(|copy| copy.is_encrypted));
-        let (jobs, saved) = (VecDeque::new(), Vec::new());
-        Self { number, cut_ms, encrypts, erasure_ms, earlier, jobs, saved, written_bytes: 0, failure: None }
+    pub(super) fn new(terms: Terms) -> Self {
+        let deadline = Instant::now() + MAX_ATTEMPT_TIME;
+        Self { terms, deadline, waiting: VecDeque::new(), copied: Vec::new(), failure: None }
     }
 
-    /// Copies partitions into objects of their own.
-    pub(super) async fn copy(mut self, store: &Store, noted: Vec<Noted>) -> Result<Self, String> {
-        self.enqueue(noted);
+    /// Copies partitions into objects of their own. `earlier` has the copies of the last backup.
+    pub(super) async fn copy(
+        mut self,
+        tiering: &Arc<Tiering>,
+        noted: Vec<Noted>,
+        earlier: &mut AHashMap<PartitionKey, LogCopy>,
+    ) -> Result<Self, String> {
+        let reads = noted.into_iter().map(|noted| {
+            let copy = earlier.remove(&noted.end.key);
+            with_draft(tiering, noted, copy)
+        });
+        let reads: Vec<_> = reads.collect();
+        let read: Vec<_> = stream::iter(reads).buffered(PARALLEL_MANIFESTS).collect().await;
+        let read = read.into_iter().collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
+        let enqueue = move || {
+            read.into_iter().for_each(|(noted, earlier)| self.enqueue(noted, earlier));
+            self
+        };
+        let mut copier = on_disk(enqueue).await.ok_or("it stops")?;
+
         let buffers = Arc::new(Buffers::default());
-        while !self.jobs.is_empty() {
+        let mut puts = FuturesUnordered::new();
+        while !copier.waiting.is_empty() || !puts.is_empty() {
+            if copier.waiting.is_empty() || puts.len() == PARALLEL_OBJECTS {
+                puts.next().await.and_then(Result::ok).ok_or("it stops")??;
+                continue;
+            }
             let buffers = buffers.clone();
             let object;
-            (object, self) =
-                on_disk(move || (buffers.with(|buffer| self.fill(buffer)), self)).await.ok_or("it stops")?;
-            if !store.is_own() {
-                return Err("the bucket is not this cluster's".to_owned());
-            }
-            if !object.pieces.is_empty() {
-                let name = store.name(Folder::Copies, object.id);
-                store.put(&name, object.pieces).await.map_err(|error| error.to_string())?;
+            (object, copier) =
+                on_disk(move || (buffers.with(|buffer| copier.fill(buffer)), copier)).await.ok_or("it stops")?;
+            if !object.is_empty() {
+                puts.push(tokio::spawn(put(tiering.clone(), Folder::Data, object.id(), object.finish())));
             }
         }
-        Ok(self)
+        Ok(copier)
     }
 
-    pub(super) fn enqueue(&mut self, noted: Vec<Noted>) {
-        self.jobs.extend(noted.into_iter().filter(|it| it.end.kind != Kind::Unsaved).map(|it| (it, None)));
+    /// Writes the new manifests.
+    pub(super) async fn store(self, tiering: &Arc<Tiering>) -> Result<Done, String> {
+        let (manifests, done) = self.finish();
+        for (object, content) in manifests {
+            put(tiering.clone(), Folder::Manifests, object, content).await?;
+        }
+        Ok(done)
     }
 
-    pub(super) fn finish(self) -> Done {
-        Done::Copied { partitions: self.saved, failure: self.failure }
+    /// Adds a partition. Reads its disk.
+    pub(super) fn enqueue(&mut self, noted: Noted, earlier: Option<Draft>) {
+        let draft = match earlier {
+            Some(mut draft) if self.terms.continues(&noted, &draft.copy) => {
+                follow_start(&noted, &mut draft);
+                draft
+            }
+            earlier => self.terms.new_draft(&noted, earlier.map_or(0, |it| it.copy.pointer.end.bytes)),
+        };
+        self.waiting.push_back((noted, draft));
     }
 
     /// Copies the waiting partitions until an object is full. Reads disks.
-    pub(super) fn fill(&mut self, buffer: &mut BytesMut) -> CopyObject {
-        let mut object = CopyObject::new(self.number);
-        while object.size < OBJECT_BYTES
-            && let Some((noted, copies)) = self.jobs.pop_front()
+    pub(super) fn fill(&mut self, buffer: &mut BytesMut) -> DataObject {
+        let mut object = DataObject::new(new_object_id(self.terms.sweep));
+        while object.size() < OBJECT_BYTES
+            && let Some((noted, mut draft)) = self.waiting.pop_front()
         {
-            let mut copies = copies.unwrap_or_else(|| {
-                let mut copies = self.reused(&noted);
-                self.erase_before_start(&noted, &mut copies, &mut object);
-                copies
-            });
-            let outcome = self.add_copy(&noted, &mut copies, &mut object, buffer);
+            let outcome = self.add_part(&noted, &mut draft, &mut object, buffer);
             if outcome == Ok(true) {
-                self.jobs.push_front((noted, Some(copies)));
+                self.waiting.push_front((noted, draft));
                 continue;
             }
             if let Err(reason) = outcome {
                 self.failure.get_or_insert_with(|| format!("{}: {reason}", noted.partition.topic_partition()));
             }
-            let Noted { end: End { key, offset, .. }, start, pointer, .. } = noted;
-            self.saved.push(Saved { start, pointer, copies, ..Saved::empty(key, offset) });
+            self.copied.push((noted, draft));
         }
         object
     }
 
-    fn reused(&mut self, noted: &Noted) -> Vec<Copied> {
-        let (log, earlier) = (&noted.log, self.earlier.remove(&noted.end.key).unwrap_or_default());
-        // The copies of a compacted log list no aborted transactions, which a tail must.
-        if noted.end.kind == Kind::Tiered && lacks_aborted(log, noted.start, &earlier) {
-            return Vec::new();
+    /// Returns the objects of the new manifests, and the answer that is true once they are stored.
+    pub(super) fn finish(mut self) -> (Vec<(ObjectId, Vec<Bytes>)>, Done) {
+        let drafts = self.copied.iter_mut().map(|(_, draft)| draft);
+        let changed: Vec<_> = drafts.filter(|it| it.copy.pointer.end.manifest.is_none() && !it.is_empty()).collect();
+        let manifests = changed.iter().map(|draft| draft.manifest.as_ref().expect("a draft with new parts").encode());
+        let (objects, places) = pack_manifests(self.terms.sweep, manifests);
+        for (draft, at) in changed.into_iter().zip(places) {
+            draft.copy.pointer.end.manifest = Some(at);
         }
-        // The source of a link may use a leader epoch twice, and a resync then replaces the records here.
-        let last = earlier.last().filter(|last| last.last_epoch < log.config().first_own_epoch);
-        if last.is_some_and(|it| it.last_crc.is_some() && noted.partition.batch_crc(it.end + -1) != it.last_crc) {
-            return Vec::new();
-        }
-        if self.is_erasure_due(noted, &earlier) && has_compacted_records(noted, &earlier) {
-            return Vec::new();
-        }
-        let present = Present {
-            start: noted.start,
-            end: noted.end.offset,
-            keeps_since_ms: self.keeps_since_ms(noted),
-            epoch_of: &|offset| log.epoch_for_offset(offset).ok().flatten(),
-            bytes_from: &|offset| log.bytes_from(offset).unwrap_or(0),
-        };
-        present.reusable(earlier)
-    }
-
-    /// Whether the partition's turn to drop dead records from its copies has come since the last backup. The turns are spread over
-    /// the period.
-    fn is_erasure_due(&self, noted: &Noted, copies: &[Copied]) -> bool {
-        let (topic_id, index) = noted.end.key;
-        let phase_ms = fastrand::Rng::with_seed(topic_id.as_u64_pair().1 ^ index.get() as u64).i64(0..self.erasure_ms);
-        let turn = |time_ms: i64| time_ms.saturating_sub(phase_ms).div_euclid(self.erasure_ms);
-        copies.last().is_some_and(|last| turn(last.level_ms) != turn(self.cut_ms))
-    }
-
-    /// Reads the first copy again if it has records before the log start, and its turn has come.
-    fn erase_before_start(&self, noted: &Noted, copies: &mut [Copied], object: &mut CopyObject) {
-        let is_due = self.is_erasure_due(noted, copies);
-        let Some(first) = copies.first_mut().filter(|first| is_due && first.start < noted.start) else { return };
-        // Compaction there may rest on records after the cut.
-        if noted.log.compacted_to() <= noted.stable
-            && let Ok(Some(export)) = noted.log.export(noted.start, first.end, u32::MAX)
-            && export.end == first.end
-            && noted.partition.check_leadership(noted.end.leader_epoch).is_ok()
-        {
-            first.start = noted.start;
-            first.at = object.add(export.batches);
-            first.is_encrypted = self.encrypts;
-        }
-    }
-
-    /// The log has every tombstone and marker that a reader needs who was level with it at this time or later. Half of
-    /// `delete.retention.ms` is left for the clocks of other brokers, and for this attempt.
-    fn keeps_since_ms(&self, noted: &Noted) -> i64 {
-        let config = noted.log.config();
-        if config.cleanup.compact { self.cut_ms.saturating_sub(config.delete_retention_ms / 2) } else { i64::MIN }
+        let partitions = self.copied.into_iter().map(|(Noted { end, start, pointer, .. }, draft)| {
+            let copied = (!draft.is_empty()).then_some(draft.copy);
+            Saved { start, pointer, copied, ..Saved::empty(end.key, end.offset) }
+        });
+        (objects, Done::Copied { partitions: partitions.collect(), failure: self.failure })
     }
 
     /// Adds the next batches of a partition. Returns whether there may be more.
-    fn add_copy(
+    fn add_part(
         &mut self,
         noted: &Noted,
-        copies: &mut Vec<Copied>,
-        object: &mut CopyObject,
+        draft: &mut Draft,
+        object: &mut DataObject,
         buffer: &mut BytesMut,
     ) -> Result<bool, String> {
-        let (log, end) = (&noted.log, noted.end.offset);
-        let (start, level_ms) = copies.last().map_or((noted.start, self.cut_ms), |last| (last.end, last.level_ms));
-        if start < end && self.written_bytes >= MAX_ATTEMPT_BYTES {
+        let log = &noted.log;
+        let cut_ms = self.terms.cut_ms;
+        let PointerEnd { offset: start, bytes, .. } = draft.copy.pointer.end;
+        let end = noted.end.offset;
+        if start < end && Instant::now() >= self.deadline {
             return Err("its first copy is under way".to_owned());
         }
         let export = if start < end {
@@ -236,257 +204,232 @@ impl Copier {
         };
         // After the read: only this leadership keeps the log from being truncated.
         noted.partition.check_leadership(noted.end.leader_epoch).map_err(|_| "its leader has changed")?;
-        // Compaction may have dropped tombstones sooner under other settings. A copy that begins now needs none of those.
-        let settings_since_ms = now_ms().saturating_sub(log.cleaning_settings_age().as_millis() as i64);
-        let may_lack = level_ms < self.keeps_since_ms(noted).max(settings_since_ms.min(self.cut_ms));
-        let Some(export) = export else {
-            if start < end && may_lack {
-                copies.clear();
+        let scanned = export.as_ref().map(|export| scan(start, draft.copy.open(), &export.batches)).transpose()?;
+        if scanned.as_ref().map_or(start < end, |scanned| scanned.has_gap) {
+            // Compaction may have dropped tombstones sooner under other settings. A copy that begins now needs none of those.
+            let settings_since_ms = now_ms().saturating_sub(log.cleaning_settings_age().as_millis() as i64);
+            if draft.copy.level_ms < self.terms.keeps_since_ms(noted).max(settings_since_ms.min(cut_ms)) {
+                *draft = self.terms.new_draft(noted, bytes);
                 return Ok(true);
             }
-            if start < end {
-                self.check_gap(noted);
+            // A missing record may have been replaced by one that a restore would not show: after the cut, or in a transaction
+            // that was open then. A later cut has that one.
+            if log.compacted_to() > noted.stable {
+                self.failure
+                    .get_or_insert_with(|| format!("{}: compaction passed the backup point", log.topic_partition()));
             }
-            if let Some(last) = copies.last_mut() {
-                last.level_ms = self.cut_ms;
-            }
+        }
+        let Some((export, scanned)) = export.zip(scanned) else {
+            draft.copy.level_ms = cut_ms;
             return Ok(false);
         };
-        let mut scanned = scan(start, copies.last().into_iter().flat_map(Copied::open), &export.batches)?;
-        if scanned.has_gap && may_lack {
-            copies.clear();
-            return Ok(true);
-        }
-        if noted.end.kind == Kind::Whole {
-            // Its replicas index the aborted transactions themselves.
-            scanned.transactions.retain(|transaction| transaction.marker == Offset::NONE);
-        }
-        self.written_bytes += export.batches.len() as u64;
-        let Scanned { last_epoch, last_crc, transactions, has_gap } = scanned;
-        copies.push(Copied {
-            start,
-            end: export.end,
-            last_epoch,
-            last_crc,
-            at: object.add(export.batches),
-            is_encrypted: self.encrypts,
-            level_ms,
-            transactions,
-        });
-        if has_gap {
-            self.check_gap(noted);
-        }
+        // A restore indexes the aborted transactions, of which some are not known yet.
+        let part = Part::new(start, export.batches, Vec::new(), export.arrived_ms).map_err(|it| it.to_string())?;
+        draft.append(object, part, scanned);
         Ok(true)
     }
+}
 
-    /// Fails the attempt if a missing record may have been replaced by one that a restore would not show: after the cut,
-    /// or in a transaction that was open then. A later cut has that one.
-    fn check_gap(&mut self, Noted { log, stable, .. }: &Noted) {
-        if log.compacted_to() > *stable {
-            self.failure
-                .get_or_insert_with(|| format!("{}: compaction passed the backup point", log.topic_partition()));
-        }
+impl Draft {
+    fn is_empty(&self) -> bool {
+        self.copy.pointer.is_empty()
+    }
+
+    fn append(&mut self, object: &mut DataObject, part: Part, scanned: Scanned) {
+        let Self { copy, manifest } = self;
+        let manifest = manifest.as_mut().expect("the manifest of a copy that is behind its log");
+        let bytes = copy.pointer.end.bytes + part.batches().len() as u64;
+        let offset = part.end;
+        object.append(manifest, part);
+        copy.pointer.end =
+            PointerEnd { offset, epoch: scanned.last_epoch, bytes, newest_ms: manifest.newest_ms(), manifest: None };
+        copy.last_crc = scanned.last_crc;
+        copy.transactions.retain(|it| !it.is_open());
+        // The replicas of a restored topic that is not tiered find the aborted transactions themselves.
+        let is_tail = copy.is_tail;
+        copy.transactions.extend(scanned.transactions.into_iter().filter(|it| is_tail || it.is_open()));
     }
 }
 
-/// Whether `copies` have records that compaction has removed from a log which is small enough to be copied anew for that.
-fn has_compacted_records(Noted { log, start, .. }: &Noted, copies: &[Copied]) -> bool {
-    let bytes_from = |offset: Offset| log.bytes_from(offset.max(*start)).unwrap_or(0);
-    let is_smaller =
-        |copy: &Copied| bytes_from(copy.start).saturating_sub(bytes_from(copy.end)) < copy.at.length.into();
-    log.compacted_to() > *start
-        && log.size_bytes() <= MAX_ERASED_BYTES
-        && copies.iter().filter(|copy| copy.end > *start).any(is_smaller)
-}
-
-/// Whether `log` has aborted a transaction within `copies`, from `start` on, although they list none.
-fn lacks_aborted(log: &Log, start: Offset, copies: &[Copied]) -> bool {
-    let Some(last) = copies.last().filter(|last| last.end > start) else { return false };
-    let mut listed = copies.iter().flat_map(|copy| &copy.transactions).filter(|it| it.marker != Offset::NONE);
-    let open: Vec<_> = last.open().map(|it| it.producer_id).collect();
-    listed.next().is_none()
-        && log
-            .aborted_transactions(start, last.end)
-            .is_ok_and(|all| all.iter().any(|it| !open.contains(&it.producer_id)))
-}
-
-/// A log at the cut, as far as the reuse of copies depends on it.
-struct Present<'a> {
-    start: Offset,
-    end: Offset,
-    keeps_since_ms: i64,
-    epoch_of: &'a dyn Fn(Offset) -> Option<LeaderEpoch>,
-    bytes_from: &'a dyn Fn(Offset) -> u64,
-}
-
-impl Present<'_> {
-    /// The earlier copies that the next ones continue.
-    fn reusable(&self, mut copies: Vec<Copied>) -> Vec<Copied> {
-        copies.retain(|copy| copy.end > self.start);
-        let (Some(first), Some(last)) = (copies.first(), copies.last()) else { return copies };
-        // Two logs with the same epoch at an offset agree up to it, whichever broker made the copies.
-        let is_same_log = last.end <= self.end && (self.epoch_of)(last.end + -1) == Some(last.last_epoch);
-        let bytes: u64 = copies.iter().map(|copy| u64::from(copy.at.length)).sum();
-        let is_wasteful = || {
-            bytes > 2 * (self.bytes_from)(self.start) + SLACK_BYTES
-                || copies.len() as u64 > MAX_SMALL_COPIES + (bytes >> 20)
+impl Terms {
+    /// A copy without parts. `bytes` is the size of all that the log's earlier copies have had, so that its pointer tells
+    /// the sweep of the change.
+    fn new_draft(self, noted: &Noted, bytes: u64) -> Draft {
+        let mut pointer = covering(noted.start, noted.start, None);
+        pointer.start.epoch = epoch_at(noted, noted.start);
+        pointer.start.bytes = bytes;
+        pointer.end.bytes = bytes;
+        let copy = LogCopy {
+            pointer,
+            last_crc: None,
+            is_encrypted: self.encrypts,
+            is_tail: noted.end.kind == Kind::Tiered,
+            level_ms: self.cut_ms,
+            transactions: Vec::new(),
         };
-        if first.start > self.start || !is_same_log || is_wasteful() {
-            return Vec::new();
+        let (topic_id, partition) = copy_key(noted.end.key);
+        Draft { copy, manifest: Some(Manifest::new(topic_id, partition)) }
+    }
+
+    /// Whether an earlier copy is continued. Otherwise the log is copied anew.
+    fn continues(self, noted: &Noted, copy: &LogCopy) -> bool {
+        let BucketPointer { start, end } = copy.pointer;
+        let log = &noted.log;
+        // The plain copy of an idle log would stay in the bucket for good.
+        let has_same_form = copy.is_tail == (noted.end.kind == Kind::Tiered) && (copy.is_encrypted || !self.encrypts);
+        if !has_same_form || !(start.offset..end.offset).contains(&noted.start) || end.offset > noted.end.offset {
+            return false;
         }
-        // The new copy takes in the last ones that are no larger, so a log that grows slowly has few. They are read from the log
-        // again, which must still have all their records.
-        let mut new_bytes = if last.end < self.end { (self.bytes_from)(last.end) } else { 0 };
-        while let Some((last, before)) = copies.split_last()
-            && u64::from(last.at.length) <= new_bytes.min(u64::from(CHUNK_BYTES).saturating_sub(new_bytes))
-            && (self.bytes_from)(last.start).checked_sub((self.bytes_from)(last.end)) == Some(last.at.length.into())
-            && before.last().is_none_or(|before| before.level_ms >= self.keeps_since_ms)
-        {
-            new_bytes += u64::from(last.at.length);
-            copies.pop();
+        // Two logs with the same epoch at an offset agree up to it, whichever broker made the copy. But the source of a link
+        // may use an epoch twice, and a resync then replaces the records here.
+        let is_same_log = epoch_at(noted, end.offset + -1) == end.epoch
+            && (end.epoch >= log.config().first_own_epoch || noted.partition.batch_crc(end.offset + -1) == copy.last_crc);
+        if !is_same_log || log.compacted_to() <= noted.start {
+            return is_same_log;
         }
-        copies
+        let log_bytes = bytes_between(log, noted.start, end.offset);
+        let is_erased =
+            self.is_erasure_due(noted, copy) && log_bytes < copy.pointer.size_bytes() && log.size_bytes() <= MAX_ERASED_BYTES;
+        !is_erased && copy.pointer.size_bytes() <= 2 * log.bytes_from(noted.start).unwrap_or(0) + SLACK_BYTES
+    }
+
+    /// Whether the partition's turn to drop dead records from its copy has come since the last backup. The turns are spread over
+    /// the period.
+    fn is_erasure_due(self, noted: &Noted, copy: &LogCopy) -> bool {
+        let (topic_id, index) = noted.end.key;
+        let phase_ms = fastrand::Rng::with_seed(topic_id.as_u64_pair().1 ^ index.get() as u64).i64(0..self.erasure_ms);
+        let turn = |time_ms: i64| time_ms.saturating_sub(phase_ms).div_euclid(self.erasure_ms);
+        turn(copy.level_ms) != turn(self.cut_ms)
+    }
+
+    /// The log has every tombstone and marker that a reader needs who was level with it at this time or later. Half of
+    /// `delete.retention.ms` is left for the clocks of other brokers, and for this attempt.
+    fn keeps_since_ms(self, noted: &Noted) -> i64 {
+        let config = noted.log.config();
+        if config.cleanup.compact { self.cut_ms.saturating_sub(config.delete_retention_ms / 2) } else { i64::MIN }
     }
 }
 
-/// The facts of a copy that its batches tell.
-pub(super) struct Scanned {
-    pub(super) last_epoch: LeaderEpoch,
-    last_crc: Option<u32>,
-    pub(super) transactions: Vec<Uncommitted>,
-    /// Whether compaction has removed a record.
-    pub(super) has_gap: bool,
-}
-
-/// Reads the headers of the batches from `start` on, before which the transactions `open` had no marker.
-pub(super) fn scan(start: Offset, open: impl Iterator<Item = Uncommitted>, bytes: &Bytes) -> Result<Scanned, String> {
-    let mut open = open.map(|transaction| (transaction.producer_id, transaction)).into_map();
-    let mut scanned =
-        Scanned { last_epoch: LeaderEpoch::NONE, last_crc: None, transactions: Vec::new(), has_gap: false };
-    let mut next = start.get();
-    for batch in batches(bytes) {
-        let (header, batch) = batch.map_err(|error| error.to_string())?;
-        scanned.has_gap |= header.base_offset > next || header.records_count <= header.last_offset_delta;
-        (scanned.last_epoch, next) = (LeaderEpoch(header.partition_leader_epoch), header.next_offset());
-        scanned.last_crc = Some(header.crc);
-        let (producer_id, offset) = (ProducerId(header.producer_id), Offset(header.base_offset));
-        if header.is_control() {
-            if let Some(marker) = marker(bytes.slice_ref(batch))
-                && let Some(ended) = open.remove(&producer_id)
-                && !marker.committed
-            {
-                scanned.transactions.push(Uncommitted { marker: offset, ..ended });
-            }
-        } else if header.is_transactional() {
-            let first_offset = open.get(&producer_id).map_or(offset, |earlier| earlier.first_offset);
-            let producer_epoch = ProducerEpoch(header.producer_epoch);
-            open.insert(producer_id, Uncommitted { producer_id, producer_epoch, first_offset, marker: Offset::NONE });
+/// Raises the start of a copy to that of its log, or to the end of the uploads.
+fn follow_start(noted: &Noted, Draft { copy, manifest }: &mut Draft) {
+    let BucketPointer { start, end } = &mut copy.pointer;
+    if start.offset < noted.start {
+        start.offset = noted.start;
+        start.epoch = epoch_at(noted, noted.start);
+        // The size of a compacted log says nothing of its copy's.
+        if noted.log.compacted_to() <= noted.start {
+            start.bytes = end.bytes.saturating_sub(bytes_between(&noted.log, noted.start, end.offset));
         }
+        copy.transactions.retain(|it| it.is_open() || it.marker >= noted.start);
     }
-    scanned.transactions.extend(open.into_values());
-    Ok(scanned)
+    if let Some(manifest) = manifest {
+        manifest.forget_before(noted.start);
+    }
 }
 
-/// The marker in a control batch. Other control records end no transaction.
-fn marker(batch: Bytes) -> Option<EndTransactionMarker> {
-    let record = RecordIter::new(batch, MAX_CONTROL_BYTES).ok()?.next()?.ok()?;
-    EndTransactionMarker::decode(record.key.as_deref(), record.value.as_deref()).ok()
+fn epoch_at(noted: &Noted, offset: Offset) -> LeaderEpoch {
+    noted.log.epoch_for_offset(offset).ok().flatten().unwrap_or(LeaderEpoch::NONE)
+}
+
+fn bytes_between(log: &Log, start: Offset, end: Offset) -> u64 {
+    log.bytes_from(start).unwrap_or(0).saturating_sub(log.bytes_from(end).unwrap_or(0))
+}
+
+/// Reads the manifest of a copy that the log has passed. A copy whose manifest is lost counts for nothing.
+async fn with_draft(tiering: &Tiering, noted: Noted, copy: Option<LogCopy>) -> Result<(Noted, Option<Draft>), BucketError> {
+    let Some(copy) = copy else { return Ok((noted, None)) };
+    let end = copy.pointer.end;
+    let manifest = match end.manifest.filter(|_| noted.start < end.offset && end.offset < noted.end.offset) {
+        Some(at) => match tiering.manifest_of_copy(copy_key(noted.end.key), at).await {
+            Err(error) if is_of_object(&error) => return Ok((noted, None)),
+            manifest => Some(manifest?),
+        },
+        None => None,
+    };
+    Ok((noted, Some(Draft { copy, manifest })))
+}
+
+async fn put(tiering: Arc<Tiering>, folder: Folder, object: ObjectId, content: Vec<Bytes>) -> Result<(), String> {
+    let store = &tiering.store;
+    if !store.is_own() {
+        return Err("the bucket is not this cluster's".to_owned());
+    }
+    store.put(&store.name(folder, object), content).await.map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
 mod tests {
-    use weir_protocol::compression::Codec;
-    use weir_protocol::records::BatchBuilder;
-    use weir_protocol::records::patch::set_base_offset;
     use weir_storage::config::{CleanupPolicy, LogConfig};
 
     use super::*;
-    use crate::backup::head::tests::copy;
     use crate::backup::tests::leader::{Leader, append};
 
-    /// The ends of the copies that are reused in a log of epoch 1, whose offsets take 1,000 bytes each.
-    fn reused(copies: &[Copied], start: i64, end: i64, keeps_since_ms: i64) -> Vec<i64> {
-        let bytes_from = |offset: Offset| 1_000 * (end - offset.get()) as u64;
-        let (start, end, epoch_of) = (Offset(start), Offset(end), |_| Some(LeaderEpoch(1)));
-        let present = Present { start, end, keeps_since_ms, epoch_of: &epoch_of, bytes_from: &bytes_from };
-        present.reusable(copies.to_vec()).iter().map(|copy| copy.end.get()).collect()
+    const TERMS: Terms = Terms { sweep: 1, cut_ms: 0, encrypts: false, erasure_ms: i64::MAX };
+
+    fn noted(partition: &Arc<Partition>, start: i64, end: i64) -> Noted {
+        let end = End { key: partition.key(), leader_epoch: LeaderEpoch(0), offset: Offset(end), kind: Kind::Whole };
+        let log = Arc::clone(&partition.log().unwrap());
+        Noted { end, stable: end.offset, start: Offset(start), pointer: None, log, partition: partition.clone() }
+    }
+
+    /// The first copy of a partition up to `end`, and the failure of its attempt.
+    fn copied(partition: &Arc<Partition>, start: i64, end: i64) -> (Option<LogCopy>, Option<String>) {
+        let mut copier = Copier::new(TERMS);
+        copier.enqueue(noted(partition, start, end), None);
+        copier.fill(&mut BytesMut::new());
+        let Done::Copied { mut partitions, failure } = copier.finish().1 else { unreachable!() };
+        (partitions.remove(0).copied, failure)
+    }
+
+    /// A compacted log with two records of one key.
+    fn compacted(leader: &mut Leader, first: &[u8]) -> Arc<Partition> {
+        let cleanup = CleanupPolicy { delete: false, compact: true };
+        let partition = leader.add(LogConfig { cleanup, ..LogConfig::default() });
+        append(&partition, first);
+        append(&partition, b"v");
+        partition
+    }
+
+    fn compact(leader: &Leader, partition: &Partition) {
+        partition.log().unwrap().roll(0).unwrap();
+        leader.logs.clean_soon(&partition.topic_partition()).unwrap();
+        leader.logs.clean_due(0);
     }
 
     #[test]
-    fn copies_are_reused_as_far_as_they_are_of_this_log() {
-        let copies = [copy(10, 50, 40_000, 0), copy(50, 60, 10_000, 0)];
-        assert_eq!(reused(&copies, 10, 61, 0), [50, 60]);
-        assert_eq!(reused(&copies, 55, 61, 0), [60], "the pointer has passed the first");
-        assert_eq!(reused(&copies, 5, 61, 0), [0; 0], "the log starts earlier");
-        assert_eq!(reused(&copies, 10, 59, 0), [0; 0], "the log has lost records");
-        let of_another_leader = Copied { last_epoch: LeaderEpoch(0), ..copy(10, 50, 40_000, 0) };
-        assert_eq!(reused(&[of_another_leader], 10, 61, 0), [0; 0]);
+    fn a_copy_is_continued_only_if_it_is_of_this_log_and_has_its_start() {
+        let mut leader = Leader::new();
+        let partition = leader.add(LogConfig::default());
+        (0..7).for_each(|_| append(&partition, b"v"));
+        let mut copy = copied(&partition, 1, 6).0.unwrap();
+        let continues = |copy: &LogCopy, start, end| TERMS.continues(&noted(&partition, start, end), copy);
+        assert!(continues(&copy, 1, 7) && continues(&copy, 5, 7));
+        assert!(!continues(&copy, 0, 7), "the log starts earlier");
+        assert!(!continues(&copy, 1, 5), "the log has lost records");
+        assert!(!Terms { encrypts: true, ..TERMS }.continues(&noted(&partition, 1, 7), &copy));
+        copy.pointer.end.epoch = LeaderEpoch(1);
+        assert!(!continues(&copy, 1, 7), "another leader has written it");
     }
 
     #[test]
     fn a_log_is_copied_anew_once_compaction_has_made_it_much_smaller() {
-        assert_eq!(reused(&[copy(0, 50, 160_000, 0)], 0, 50, 0), [50]);
-        assert_eq!(reused(&[copy(0, 50, 170_000, 0)], 0, 50, 0), [0; 0]);
-    }
-
-    #[test]
-    fn small_copies_are_merged_unless_a_tombstone_among_them_may_be_gone() {
-        let copies = [copy(0, 50, 50_000, 100), copy(50, 52, 2_000, 200), copy(52, 53, 1_000, 300)];
-        assert_eq!(reused(&copies, 0, 54, 100), [50]);
-        assert_eq!(reused(&copies, 0, 54, 101), [50, 52]);
-        assert_eq!(reused(&copies, 0, 53, 100), [50, 52, 53], "nothing is new");
-        let compacted_since = [copy(0, 50, 50_000, 100), copy(50, 51, 1_500, 200)];
-        assert_eq!(reused(&compacted_since, 0, 54, 100), [50, 51]);
+        let mut leader = Leader::new();
+        let continues = [60_000, 70_000].map(|bytes| {
+            let partition = compacted(&mut leader, &vec![0; bytes]);
+            let copy = copied(&partition, 0, 2).0.unwrap();
+            compact(&leader, &partition);
+            TERMS.continues(&noted(&partition, 0, 2), &copy)
+        });
+        assert_eq!(continues, [true, false]);
     }
 
     #[test]
     fn an_attempt_fails_if_a_record_after_its_cut_has_replaced_one_before_it() {
         let mut leader = Leader::new();
-        let cleanup = CleanupPolicy { delete: false, compact: true };
-        let partition = leader.add(LogConfig { cleanup, ..LogConfig::default() });
-        append(&partition, b"v");
-        append(&partition, b"v");
-        let log = Arc::clone(&partition.log().unwrap());
-        let failure = |cut| {
-            let (offset, leader_epoch) = (Offset(cut), LeaderEpoch(0));
-            let end = End { key: partition.key(), leader_epoch, offset, kind: Kind::Whole, trimmed_to: None };
-            let (log, partition) = (log.clone(), partition.clone());
-            let mut copier = Copier::new(1, 0, false, 1, AHashMap::new());
-            copier
-                .jobs
-                .push_back((Noted { end, stable: offset, start: Offset(0), pointer: None, log, partition }, None));
-            copier.fill(&mut BytesMut::new());
-            copier.failure
-        };
+        let partition = compacted(&mut leader, b"v");
+        let failure = |cut| copied(&partition, 0, cut).1;
         assert_eq!(failure(1), None);
-        log.roll(0).unwrap();
-        leader.logs.clean_soon(&partition.topic_partition()).unwrap();
-        leader.logs.clean_due(0);
+        compact(&leader, &partition);
         assert_eq!([1, 2].map(failure), [Some("topic0-0: compaction passed the backup point".to_owned()), None]);
-    }
-
-    #[test]
-    fn a_scan_finds_aborted_and_open_transactions_and_gaps() {
-        let data = |producer| {
-            let mut builder = BatchBuilder::new(Codec::None).producer(producer, 0, 0).transactional(true);
-            builder.append(0, None, Some(b"v"), &[]).unwrap();
-            builder.build().unwrap()
-        };
-        let end = |producer, committed| {
-            EndTransactionMarker { committed, coordinator_epoch: 0 }.to_batch(producer, 0, 0).unwrap()
-        };
-        let mut bytes = Vec::new();
-        for (mut batch, offset) in
-            [data(1), data(2), end(1, true), data(3), end(2, false), data(3)].into_iter().zip(10..)
-        {
-            set_base_offset(&mut batch, offset);
-            bytes.extend_from_slice(&batch);
-        }
-        let (producer_id, producer_epoch) = (ProducerId(2), ProducerEpoch(0));
-        let earlier = Uncommitted { producer_id, producer_epoch, first_offset: Offset(4), marker: Offset::NONE };
-        let scanned = |start| scan(Offset(start), [earlier].into_iter(), &bytes.clone().into()).unwrap();
-        let found = scanned(10).transactions.into_iter().map(|it| (it.producer_id.0, it.first_offset.0, it.marker.0));
-        assert_eq!(found.collect::<Vec<_>>(), [(2, 4, 14), (3, 13, -1)]);
-        assert_eq!([10, 9].map(|start| scanned(start).has_gap), [false, true]);
     }
 }

@@ -4,11 +4,12 @@
 //! |---|---|---|
 //! | tiered | its pointer, and the records after it | only its pointer; also with `remote.log.copy.disable` |
 //! | compacted, or a repartition topic of Kafka Streams | all records | none |
-//! | any other | none; all with `bucket.backup.all.topics` or `backup.enable=true` | none |
+//! | any other | all records; with `bucket.backup.all.topics=false`, only if it has `backup.enable=true` | none |
 
 use weir_broker::cluster::administration::Administration;
 use weir_config::in_metadata::{is_repartition, layers, topic_config};
-use weir_config::key;
+use weir_config::broker_keys::broker_key;
+use weir_config::effective::ConfigSource;
 use weir_controller::image::{MetadataImage, ResourceConfigs};
 use weir_controller::record::ConfigResourceType;
 use weir_coordinator::{TRANSACTION_STATE, is_internal};
@@ -28,10 +29,10 @@ pub(super) struct Coverage<'a> {
 }
 
 impl<'a> Coverage<'a> {
-    /// The rule by this node's settings.
+    /// The rule by this node's settings. The default waits until an upgrade is final: brokers of the previous release would copy
+    /// all topics in a form that is not continued.
     pub(super) fn of(node: &Administration, image: &'a MetadataImage) -> Self {
-        let all_topics = layers(node.id(), &node.settings, image).text(key!("bucket.backup.all.topics"));
-        Self { image, all_topics: all_topics.eq_ignore_ascii_case("true") }
+        Self { image, all_topics: all_topics_as_set(node, image).unwrap_or_else(|| image.has_undo()) }
     }
 
     /// The kind of a topic's partitions. The transactions' own state is left out: a restore aborts those that are open.
@@ -53,27 +54,24 @@ impl<'a> Coverage<'a> {
         self.kind(topic, topic_config(node.id(), &node.settings, self.image, topic).log.cleanup.compact)
     }
 
-    /// Whether the records after a tiered topic's pointer are copied. A head without notes has them for every pointer.
-    pub(super) fn copies_tail(self, topic: &str) -> bool {
-        !withholds_tail(self.image, topic) || !self.image.has_backup_history()
-    }
-
     /// The users' topics whose records a restore would lack, wholly or after their last upload.
     pub(super) fn topics_without_copy(self, node: &Administration) -> Vec<String> {
         let lacks_copy = |topic: &str| match self.kind_at(node, topic) {
-            Kind::Tiered => !self.copies_tail(topic),
-            // A head without notes may have copies of compacted logs only.
-            Kind::Whole => {
-                !self.image.has_backup_history()
-                    && !topic_config(node.id(), &node.settings, self.image, topic).log.cleanup.compact
-            }
-            Kind::Unsaved => true,
+            Kind::Tiered => withholds_tail(self.image, topic),
+Kind::Whole => false,
+Kind::Unsaved => true,
         };
         let names = self.image.topics().map(|topic| &*topic.name).filter(|name| !is_internal(name) && lacks_copy(name));
         let mut names: Vec<_> = names.map(str::to_owned).collect();
         names.sort_unstable();
         names
     }
+}
+
+/// `bucket.backup.all.topics`, unless it has its default.
+fn all_topics_as_set(node: &Administration, image: &MetadataImage) -> Option<bool> {
+    let effective = layers(node.id(), &node.settings, image).broker_value(broker_key("bucket.backup.all.topics")?);
+    Some(effective.value.filter(|_| effective.source != ConfigSource::Default)?.eq_ignore_ascii_case("true"))
 }
 
 /// Whether a tiered topic keeps the records after its pointer out of the bucket.
@@ -102,8 +100,7 @@ pub(super) fn note(topics: &[String]) -> Option<Trouble> {
         what: format!("The backups have no copy of these topics: {named}{more}"),
         effect: "A restore brings them back without their records, except for those that tiering has uploaded."
             .to_owned(),
-        next: "to cover every topic that does not opt out, run `weir config set brokers bucket.backup.all.topics=true`"
-            .to_owned(),
+        next: "if you need their records, set backup.enable=true on them".to_owned(),
     })
 }
 
@@ -113,8 +110,7 @@ pub fn without_bucket(node: &Administration) -> Option<Trouble> {
     // The settings of a link's copy are those of its source.
     let is_own = |topic: &str| image.topic_by_name(topic).is_some() && image.topic_link(topic).is_none();
     let mut configured = image.configured(ConfigResourceType::Topic);
-    let is_asked_for = Coverage::of(node, &image).all_topics
-        || configured.any(|(topic, configs)| flag_in(configs, "backup.enable") == Some(true) && is_own(topic));
+    let is_asked_for = all_topics_as_set(node, &image) == Some(true) || configured.any(|(topic, configs)| flag_in(configs, "backup.enable") == Some(true) && is_own(topic));
     let (severity, cause) = match (is_asked_for, image.bucket().state().generation) {
         (true, _) => (Severity::Problem, "bucket.backup.all.topics or a topic's backup.enable requires backups"),
         (false, 0) => return None,

@@ -98,7 +98,7 @@ mod tests {
         let (key, mut report) = (add_topic(&mut MetadataImage::default(), name, 1, 0), Report::default());
         if let Some(leader_epoch) = reported.map(LeaderEpoch) {
             report.shards.push((key.1, leader_epoch));
-            report.ends.push(End { key, leader_epoch, offset: Offset(5), kind, trimmed_to: None });
+            report.ends.push(End { key, leader_epoch, offset: Offset(5), kind });
         }
         let empty = check(&before, &after, &[(BrokerId(1), report)], |_| kind).ok()?;
         Some(empty.iter().map(|saved| saved.end.get()).collect())

@@ -6,31 +6,26 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ahash::{AHashMap, AHashSet};
 use futures_util::future::join_all;
 use tokio::time::timeout;
-use weir_broker::durability::tiering::{is_lost, on_disk};
-use weir_bucket::layout::Folder;
-use weir_bucket::{BucketError, Listed};
-use weir_config::in_metadata::{layers, topic_config};
-use weir_config::key;
+use weir_broker::durability::tiering::{Pointers, on_disk};
+use weir_bucket::BucketError;
+use weir_config::in_metadata::layers;
 use weir_controller::decide::BackupsRequest;
 use weir_controller::image::MetadataImage;
-use weir_private::backups::KeptFor;
 use weir_protocol::backoff::Backoff;
-use weir_protocol::bucket::ObjectId;
 use weir_protocol::clock::now_ms;
-use weir_protocol::ids::{BrokerId, Offset};
+use weir_protocol::ids::BrokerId;
 
 use super::attempt::{Attempt, Cut, UNEXPECTED};
 use super::head::{Head, HeadName, Notes, Saved};
+use super::history::MAX_REQUESTED;
 use super::keeper::{Keeper, Written};
 use super::ownership::Look;
-use super::repack::repack;
 use super::requests::Purpose;
 use super::reuse::{Reusable, next_number};
-use super::steps::{Done, Report, Step};
-use super::{Backups, cut, history, inherited, pins, tidy};
+use super::steps::{Continued, Done, Report, Step};
+use super::{Backups, cut, inherited, tidy};
 
 /// The time between two cuts, as a part of the upload interval. Below a half, the uploader needs no rounds of its own.
 const PERIOD: f64 = 0.45;
@@ -53,7 +48,8 @@ pub(super) async fn run(backups: Arc<Backups>) {
         let is_driver = backups.node.image().driving_broker() == Some(backups.node.id());
         if was_driver && !is_driver {
             driver = Driver::default();
-            tidy::report(&backups, &[]);
+            backups.tiering.set_copies(Pointers::new());
+tidy::report(&backups, &[]);
         }
         if Instant::now() >= due || (is_driver && !was_driver) {
             began = Instant::now();
@@ -71,7 +67,8 @@ pub(super) async fn run(backups: Arc<Backups>) {
                     if let Some(trouble) = backups.trouble().filter(|_| is_driver && backoff.last_pause() < period) {
                         tracing::warn!("{}", trouble.what);
                     }
-                    Instant::now() + backoff.next_pause()
+                    // An attempt that has copied for long is continued at once.
+began + backoff.next_pause()
                 }
             };
         }
@@ -87,17 +84,13 @@ pub(super) async fn run(backups: Arc<Backups>) {
 #[derive(Default)]
 struct Driver {
     keeper: Keeper,
-    /// The newest head that is known, and its content unless it is lost.
-    last: Option<(HeadName, Option<Arc<Head>>)>,
+    /// The newest head that is known.
+    last: Option<HeadName>,
+    /// The requested backups that this head names.
+    requested: Vec<HeadName>,
     reusable: Reusable,
-}
-
-/// A new backup.
-struct Made {
-    name: HeadName,
-    head: Arc<Head>,
-    /// The objects of copies that were there before it.
-    objects: AHashSet<ObjectId>,
+    /// The generation of the logs that `reusable` is of.
+    generation: u64,
 }
 
 impl Driver {
@@ -109,13 +102,13 @@ impl Driver {
         let before = backups.node.image();
         let attempt = Attempt::new(backups, &before);
         let outcome = self.back_up(&attempt, &before).await;
-        attempt.end(outcome.as_ref().map(|made| made.name.cut_ms).map_err(Clone::clone)).await;
-        let Made { name, head, objects } = outcome?;
-        // A restore that begins after this check finds the new head, and needs nothing that goes below.
+        attempt.end(outcome.clone().map(|name| name.cut_ms)).await;
+let name = outcome?;
+// A restore that begins after this check finds the new head, and needs nothing that goes below.
         let Look { heads, .. } = backups.check_ownership(true).await?;
         backups.wanted.lock().fulfil(name.cut_ms);
         backups.attempted.send_replace(Some(Ok(name.cut_ms)));
-        let pins = head.notes.as_ref().map_or(&[][..], |notes| &notes.pins);
+        
         if heads.last() != Some(&name) {
             return Ok(());
         }
@@ -123,14 +116,14 @@ impl Driver {
         let retention_ms = backups.retention_ms();
         let hold = image.deletion_hold(now_ms());
         let written =
-            Written { heads: &heads, pins, objects: &objects, image, retention_ms, hold, now: Instant::now() };
+            Written { heads: &heads, requested: &self.requested, image, retention_ms, hold, now: Instant::now() };
         if let Err(reason) = tidy::run(backups, self.keeper.tidy(written), before.bucket()).await {
             tracing::debug!(reason, "old backups stay until the next one");
         }
         Ok(())
     }
 
-    async fn back_up(&mut self, attempt: &Attempt<'_>, before: &MetadataImage) -> Result<Made, String> {
+    async fn back_up(&mut self, attempt: &Attempt<'_>, before: &MetadataImage) -> Result<HeadName, String> {
         let backups = attempt.backups;
         let Look { heads, lineage, .. } = backups.check_ownership(true).await?;
         let generation = lineage.generation;
@@ -138,13 +131,19 @@ impl Driver {
         cut::check_leaders(before, |topic| attempt.kind(before, topic))?;
         let number = next_number(&heads, &lineage.backups);
         let newest = heads.last().copied();
-        let objects = self.survey(backups, generation, newest, number).await.map_err(|error| error.to_string())?;
-
+        
         attempt.all(|| Step::Upload).await?;
+        let held = backups.tiering.hold_copies().await;
+        self.catch_up(backups, generation, newest).await.map_err(|error| error.to_string())?;
         let Cut { at_ms: cut_ms, image, reports, empty } = attempt.cut().await?;
         let name = HeadName { generation, number, cut_ms };
-        let mut partitions = self.copy(attempt, name, &reports).await?;
-        self.reusable.on_cut(&mut partitions, &image);
+        let mut partitions = self.copy(attempt, name, image.bucket().state().sweep, &reports).await;
+        if let Ok(partitions) = &mut partitions {
+            self.reusable.on_cut(partitions, &image);
+        }
+        backups.tiering.set_copies(self.reusable.pointers());
+        drop(held);
+        let mut partitions = partitions?;
         partitions.extend(empty);
 
         let mut head = Head { image: (*image).clone(), partitions, notes: None };
@@ -152,12 +151,7 @@ impl Driver {
             backups
                 .ask_controller(BackupsRequest::Announce { newest: newest.map(Into::into), next: name.into() })
                 .await?;
-            let mut notes = self.notes(backups, &head, &heads, &reports);
-            notes.is_last = backups.wanted.lock().has_before(Purpose::LastStop, cut_ms);
-            if backups.wanted.lock().has_before(Purpose::Command, cut_ms) {
-                history::pin(&mut notes.pins, name, KeptFor::Request);
-            }
-            head.notes = Some(notes);
+            head.notes = Some(self.notes(backups, name, &image, &heads));
         }
         backups.tiering.store.replace_lost_keys().await.map_err(|error| error.to_string())?;
         let head = Arc::new(head);
@@ -172,88 +166,72 @@ impl Driver {
             .map_err(|error| error.to_string())?;
         backups.accept(name).await;
         self.keeper.note(name, Some(&head));
-        self.last = Some((name, Some(head.clone())));
-        Ok(Made { name, head, objects })
+        self.on_head(name, Some(&head));
+        Ok(name)
     }
 
-    /// The notes of the new backup `head`. It passes the pins of the last one on, and may add that one to them.
-    fn notes(&self, backups: &Backups, head: &Head, heads: &[HeadName], reports: &[(BrokerId, Report)]) -> Notes {
-        let node = &backups.node;
-        let settings = inherited::in_effect(layers(node.id(), &node.settings, &head.image));
-        let mut pins = Vec::new();
-        if let Some((last_name, Some(last))) = &self.last {
-            pins.extend(
-                last.notes.iter().flat_map(|notes| &notes.pins).filter(|pin| heads.binary_search(&pin.head).is_ok()),
-            );
-            let ends = reports.iter().flat_map(|(_, report)| &report.ends);
-            let trims: AHashMap<_, Offset> = ends.filter_map(|end| Some((end.key, end.trimmed_to?))).collect();
-            let config = |image: &MetadataImage, topic: &str| topic_config(node.id(), &node.settings, image, topic).log;
-            // The node's files may have changed, which no image shows.
-            let is_shortened =
-                last.notes.as_ref().is_some_and(|notes| inherited::is_shortened(&notes.settings, &settings));
-            if let Some(kept_for) = pins::between(last, head, &trims, config).or(is_shortened.then_some(KeptFor::Trim))
-            {
-                history::pin(&mut pins, *last_name, kept_for);
-            }
+    /// The notes of the new backup `name`. `heads` are those before it.
+    fn notes(&self, backups: &Backups, name: HeadName, image: &MetadataImage, heads: &[HeadName]) -> Notes {
+        let wanted = backups.wanted.lock();
+        let mut requested = self.requested.clone();
+        requested.retain(|head| heads.binary_search(head).is_ok());
+        requested.extend(wanted.has_before(Purpose::Command, name.cut_ms).then_some(name));
+        requested.drain(..requested.len().saturating_sub(MAX_REQUESTED));
+        Notes {
+            settings: inherited::in_effect(layers(backups.node.id(), &backups.node.settings, image)),
+            upload_interval: backups.interval,
+            is_last: wanted.has_before(Purpose::LastStop, name.cut_ms),
+            requested,
         }
-        Notes { settings, upload_interval: backups.interval, is_last: false, pins }
     }
 
-    /// Finds the copies that the backup `number` may reuse. Returns the objects of copies.
-    async fn survey(
-        &mut self,
-        backups: &Backups,
-        generation: u64,
-        newest: Option<HeadName>,
-        number: u32,
-    ) -> Result<AHashSet<ObjectId>, BucketError> {
-        let store = &backups.tiering.store;
-        if let Some(newest) = newest.filter(|newest| self.last.as_ref().is_none_or(|(last, _)| last != newest)) {
+    /// Notes the newest head; `None` if it is lost.
+    fn on_head(&mut self, name: HeadName, head: Option<&Head>) {
+        self.last = Some(name);
+        if let Some(notes) = head.and_then(|head| head.notes.as_ref()) {
+            self.requested.clone_from(&notes.requested);
+        }
+    }
+
+    /// Finds the copies that a backup of `generation` continues: those of the `newest` head, or of this driver's attempts since.
+    async fn catch_up(&mut self, backups: &Backups, generation: u64, newest: Option<HeadName>) -> Result<(), BucketError> {
+        self.reusable.on_rewritten(&backups.tiering.copies());
+        if let Some(newest) = newest.filter(|newest| self.last != Some(*newest)) {
             let head = match backups.read_head(newest).await {
                 Err(BucketError::Newer { .. }) => None,
                 other => other?,
             };
-            self.reusable = Reusable::of(newest, head.as_ref());
-            self.last = Some((newest, head.map(Arc::new)));
+            self.on_head(newest, head.as_ref());
+            self.generation = newest.generation;
+            self.reusable = Reusable::default();
+            if let Some(mut head) = head {
+                head.partitions.retain(|saved| saved.copy().is_some());
+                self.reusable.on_copied(&head.partitions);
+            }
         }
-        let listed = store.list_folder(&Folder::Copies.path(backups.cluster_id())).await?;
-        let sizes: AHashMap<_, _> = listed.iter().filter_map(id_and_size).collect();
-        self.reusable.on_listing(generation, &sizes);
-        self.check_a_copy(backups, number).await;
-        if let Err(error) = repack(store, &mut self.reusable.copies, &sizes, number).await {
-            tracing::debug!(%error, "copies stay in objects that are partly obsolete");
+        // The logs of another generation are not these, and a restore may have fallen back behind its newest head.
+        if std::mem::replace(&mut self.generation, generation) != generation {
+            self.reusable = Reusable::default();
         }
-        Ok(sizes.into_keys().collect())
-    }
-
-    /// Reads one of the copies that the last backup has reused. If it is damaged, the backup `number` copies that log anew.
-    async fn check_a_copy(&mut self, backups: &Backups, number: u32) {
-        if backups.tiering.setting(key!("scrub.bucket.bytes.per.second")) == 0 {
-            return;
+        for key in backups.losses.take_damaged_copies() {
+            self.reusable.forget(key);
         }
-        let all = self.reusable.copies.iter().flat_map(|(key, copies)| copies.iter().map(|copy| (*key, copy.at)));
-        let reused: Vec<_> = all.filter(|(_, at)| at.object.sweep < number - 1).collect();
-        let Some((key, at)) = fastrand::choice(reused) else { return };
-        let store = &backups.tiering.store;
-        // Any other failure says nothing of the copy: this broker may be the last to get the master key.
-        if let Err(error) = store.get_range(&store.name(Folder::Copies, at.object), at.range()).await
-            && is_lost(&error)
-        {
-            tracing::warn!(%error, "the backups' copy of a log is damaged: the next backup copies it again");
-            self.reusable.copies.remove(&key);
-        }
+        backups.tiering.set_copies(self.reusable.pointers());
+        Ok(())
     }
 
     async fn copy(
         &mut self,
         attempt: &Attempt<'_>,
         HeadName { number, cut_ms, .. }: HeadName,
+        sweep: u32,
         reports: &[(BrokerId, Report)],
     ) -> Result<Vec<Saved>, String> {
         let calls = reports.iter().map(|(broker, report)| {
-            let earlier =
-                report.ends.iter().filter_map(|end| Some((end.key, self.reusable.copies.get(&end.key)?.clone())));
-            attempt.call(*broker, Step::Copy { number, cut_ms, earlier: earlier.collect() })
+            let keys = || report.ends.iter().map(|end| end.key);
+            let earlier = keys().filter_map(|key| Some((key, self.reusable.bare(key)?))).collect();
+            let copies = keys().filter_map(|key| Some((key, self.reusable.copy(key)?))).collect();
+            attempt.call(*broker, Step::Copy { number, cut_ms, earlier, continued: Some(Continued { sweep, copies }) })
         });
         let calls: Vec<_> = calls.collect();
         let mut all = Vec::new();
@@ -272,6 +250,3 @@ impl Driver {
     }
 }
 
-fn id_and_size(object: &Listed) -> Option<(ObjectId, u64)> {
-    Some((ObjectId::parse(object.name.rsplit('/').next()?)?, object.least_content_bytes()))
-}

@@ -1,14 +1,14 @@
 //! Which backups are kept. Pure.
 //!
 //! A backup stays for `bucket.backup.retention.ms` after a later one has replaced it. Within that time backups are thinned:
-//! the distance between two is at most a quarter of their age, and a 24th of the retention. Thinning spares the backups that
-//! an operator is likely to want: requested ones, and the last one before a deletion, a trim or a change of generation.
+//! the distance between two is at most a quarter of their age, and a 24th of the retention. Thinning spares requested
+//! backups, and the last one of each generation.
 
 use weir_broker::durability::tiering::KEPT_BACKUPS;
 use weir_controller::image::DeletionHold;
-use weir_private::backups::KeptFor;
 
-use super::head::{HeadName, Pin};
+
+use super::head::HeadName;
 
 /// No backup is thinned before it has this fraction of the retention as its age: a quarter of an hour by default.
 const UNTHINNED_FRACTION: i64 = 96;
@@ -22,8 +22,8 @@ const BACKUPS_PER_AGE: i64 = 4;
 /// The distance between two backups is at most the retention divided by this.
 const MIN_BACKUPS_PER_RETENTION: i64 = 24;
 
-/// The most backups that are spared for each [`KeptFor`]. Beyond that, the oldest are thinned like any other.
-const MAX_PINS: usize = 100;
+/// The most requested backups that are spared. Beyond that, the oldest are thinned like any other.
+pub(super) const MAX_REQUESTED: usize = 100;
 
 /// The inputs of the rule.
 #[derive(Clone, Copy)]
@@ -31,7 +31,7 @@ pub(super) struct History<'a> {
     /// All heads in the bucket, in their order. The cut of the last one is the present time.
     pub(super) heads: &'a [HeadName],
     pub(super) retention_ms: i64,
-    pub(super) pins: &'a [Pin],
+    pub(super) requested: &'a [HeadName],
     /// The backups that restored topics depend on.
     pub(super) borrowed: &'a [HeadName],
     /// While a hold is in force, no backup expires, and none from before it is thinned.
@@ -58,7 +58,7 @@ impl History<'_> {
             let distance_ms = self.distance_ms(age_ms);
             let slot = |head: HeadName| (head.generation, head.cut_ms.div_euclid(distance_ms));
             let is_regular = !has_expired && (is_young || last_regular.is_none_or(|last| slot(last) != slot(head)));
-            let is_spared = later[0].generation != head.generation || self.pins.iter().any(|pin| pin.head == head);
+            let is_spared = later[0].generation != head.generation || self.requested.contains(&head);
             if is_regular {
                 last_regular = Some(head);
             }
@@ -79,20 +79,6 @@ impl History<'_> {
     }
 }
 
-/// Spares `head`, unless it is spared already.
-pub(super) fn pin(pins: &mut Vec<Pin>, head: HeadName, kept_for: KeptFor) {
-    if pins.iter().any(|pin| pin.head == head && (pin.kept_for == kept_for || pin.kept_for != KeptFor::Trim)) {
-        return;
-    }
-    pins.retain(|pin| pin.head != head);
-    if pins.iter().filter(|pin| pin.kept_for == kept_for).count() >= MAX_PINS
-        && let Some(oldest) = pins.iter().position(|pin| pin.kept_for == kept_for)
-    {
-        pins.remove(oldest);
-    }
-    pins.push(Pin { head, kept_for });
-}
-
 #[cfg(test)]
 mod tests {
     use weir_controller::image::StepBack;
@@ -103,7 +89,7 @@ mod tests {
     const HOUR: i64 = 60 * MINUTE;
     const DAY: i64 = 24 * HOUR;
     const PERIOD: i64 = 27_000;
-    const NONE: History<'static> = History { heads: &[], retention_ms: DAY, pins: &[], borrowed: &[], hold: None };
+    const NONE: History<'static> = History { heads: &[], retention_ms: DAY, requested: &[], borrowed: &[], hold: None };
 
     fn head(cut_ms: i64) -> HeadName {
         HeadName { generation: 1, number: (cut_ms / PERIOD) as u32, cut_ms }
@@ -145,11 +131,11 @@ mod tests {
     }
 
     #[test]
-    fn a_pinned_backup_is_not_thinned_and_only_a_borrowed_one_does_not_expire() {
+    fn a_requested_backup_is_not_thinned_and_only_a_borrowed_one_does_not_expire() {
         let special = head(7 * PERIOD);
-        let pinned = History { pins: &[Pin { head: special, kept_for: KeptFor::Deletion }], ..NONE };
+        let requested = History { requested: &[special], ..NONE };
         let stays = |rule, until_ms| run(Vec::new(), 0..until_ms, rule).contains(&special);
-        assert_eq!([stays(NONE, DAY), stays(pinned, DAY), stays(pinned, DAY + HOUR)], [false, true, false]);
+        assert_eq!([stays(NONE, DAY), stays(requested, DAY), stays(requested, DAY + HOUR)], [false, true, false]);
         assert!(stays(History { borrowed: &[special], ..NONE }, 2 * DAY));
     }
 
@@ -168,12 +154,4 @@ mod tests {
         assert!(during.starts_with(&before) && during.len() < 2 * before.len() + 50, "{}", during.len());
     }
 
-    #[test]
-    fn many_trims_push_out_no_pin_of_a_deletion() {
-        let mut pins = Vec::new();
-        pin(&mut pins, head(0), KeptFor::Trim);
-        pin(&mut pins, head(0), KeptFor::Deletion);
-        (0..300).for_each(|number| pin(&mut pins, head(number * PERIOD), KeptFor::Trim));
-        assert_eq!((pins[0], pins.len()), (Pin { head: head(0), kept_for: KeptFor::Deletion }, 1 + MAX_PINS));
     }
-}

@@ -14,7 +14,7 @@ use weir_controller::record::ConfigRecord;
 use weir_protocol::ids::BrokerId;
 
 /// Keys of brokers that belong to no topic key, and decide what is kept.
-const OWN_KEYS: [&str; 3] = ["bucket.backup.all.topics", "bucket.backup.retention.ms", "offsets.retention.minutes"];
+const OWN_KEYS: [&str; 2] = [ "bucket.backup.retention.ms", "offsets.retention.minutes"];
 
 /// The restored cluster may have fewer brokers, and takes this from its own files.
 const LEFT_BEHIND: &str = "min.insync.replicas";
@@ -82,14 +82,6 @@ pub(super) fn shortened_for_topics(former: &[(String, String)], layers: Layers<'
     shortened.collect()
 }
 
-/// Whether one of the values `now` keeps less than it did in `former`.
-pub(super) fn is_shortened(former: &[(String, String)], now: &[(String, String)]) -> bool {
-    let was_longer = |name, value: &String| {
-        former.iter().any(|(key, was)| key == name && was != value && keeps_less(key, value, was))
-    };
-    now.iter().any(|(name, value)| was_longer(name, value))
-}
-
 fn keeps_less(name: &str, own: &str, former: &str) -> bool {
     let limit = |text: &str| text.parse::<u64>().unwrap_or(u64::MAX);
     name == POLICY || (LIMITS.contains(&name) && limit(own) < limit(former))
@@ -115,7 +107,7 @@ mod tests {
     fn a_default_that_the_new_file_lacks_comes_back() {
         assert_eq!(restored(&["log.retention.hours=-1"], &[]), ["log.retention.ms=-1"]);
         assert_eq!(restored(&["message.max.bytes=5000000"], &[]), ["message.max.bytes=5000000"]);
-        assert_eq!(restored(&["bucket.backup.all.topics=true"], &[]), ["bucket.backup.all.topics=true"]);
+        assert_eq!(restored(&["bucket.backup.all.topics=false"], &[]), [""; 0]);
         assert_eq!(restored(&["log.retention.hours=2"], &["log.retention.minutes=120"]), [""; 0]);
     }
 

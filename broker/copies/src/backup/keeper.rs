@@ -1,5 +1,4 @@
-//! Decides which backups and copies are deleted after a backup, and by which backups the sweep judges. Pure; `tidy` is its
-//! shell.
+//! Decides which heads are deleted after a backup, and by which backups the sweep judges. Pure; `tidy` is its shell.
 //!
 //! A head that has vanished or cannot be read is no reason to delete: whatever it may name stays until it would have expired.
 
@@ -7,15 +6,15 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use ahash::AHashSet;
-use weir_broker::durability::tiering::KEPT_BACKUPS;
+use weir_broker::durability::tiering::{KEPT_BACKUPS, copy_key};
 use weir_broker::partition::PartitionKey;
 use weir_controller::image::{BucketImage, DeletionHold, MetadataImage};
 use weir_controller::record::{BucketPointerRecord, BucketStateRecord};
-use weir_protocol::bucket::ObjectId;
+
 use weir_protocol::ids::TopicId;
 use weir_protocol::ordered::Ordered;
 
-use super::head::{Head, HeadName, Pin};
+use super::head::{Head, HeadName};
 use super::history::History;
 
 /// Time after a restore in which every replica in sync has started. The pointers of untiered topics go after that.
@@ -32,22 +31,22 @@ pub(super) struct Keeper {
     pointers: BTreeMap<HeadName, BucketImage>,
     /// The restored partitions that were last seen with a pointer, and the time at which they first were.
     restored: Option<(Vec<PartitionKey>, Instant)>,
+    /// Whether the objects of bare copies have been deleted since the last backup that has any.
+    is_without_bare: bool,
 }
 
 /// The facts of one backup.
 struct Named {
-    /// The objects of its copies.
-    objects: Vec<ObjectId>,
+    has_bare_copies: bool,
     /// Its restored topics, each with the number that tells one of its restores from another.
     restores: Vec<(TopicId, u32)>,
 }
 
 impl Named {
     fn of(head: &Head) -> Self {
-        let copies = head.partitions.iter().flat_map(|saved| &saved.copies);
-        let objects: AHashSet<_> = copies.map(|copy| copy.at.object).collect();
-        let restores = head.image.bucket().origins().map(|(topic_id, origin)| (topic_id, origin.after_number));
-        Self { objects: objects.into_iter().collect(), restores: restores.collect() }
+        let has_bare_copies = head.partitions.iter().any(|saved| !saved.bare.is_empty());
+let restores = head.image.bucket().origins().map(|(topic_id, origin)| (topic_id, origin.after_number));
+        Self { has_bare_copies, restores: restores.collect() }
     }
 }
 
@@ -56,10 +55,8 @@ impl Named {
 pub(super) struct Written<'a> {
     /// All listed heads, with the new one as the last.
     pub(super) heads: &'a [HeadName],
-    pub(super) pins: &'a [Pin],
-    /// The objects of copies that were there before the backup.
-    pub(super) objects: &'a AHashSet<ObjectId>,
-    /// The present metadata.
+    pub(super) requested: &'a [HeadName],
+/// The present metadata.
     pub(super) image: &'a MetadataImage,
     pub(super) retention_ms: i64,
     pub(super) hold: Option<DeletionHold>,
@@ -81,7 +78,8 @@ pub(super) enum Effect {
     Report(Vec<HeadName>),
     /// Lets the sweep delete the settled objects that none of these pointers reaches.
     Sweep(Vec<BucketImage>),
-    DeleteCopies(Vec<ObjectId>),
+    /// Deletes the objects of bare copies that the attempts before this number have written.
+DeleteBare { before: u32 },
 }
 
 /// The work after one backup.
@@ -99,7 +97,8 @@ enum Stage {
     RereadLost,
     ChooseJudges,
     Sweep,
-    DeleteCopies,
+ DeleteBare,
+ End,
 }
 
 impl Keeper {
@@ -136,7 +135,7 @@ impl Keeper {
 impl Tidying<'_> {
     /// The effects of the next stage; `None` at the end.
     pub(super) fn advance(&mut self) -> Option<Vec<Effect>> {
-        let Written { heads, objects, hold, .. } = self.written;
+        let Written { heads, hold, .. } = self.written;
         let is_listed = |head: &HeadName| heads.binary_search(head).is_ok();
         let keeper = &mut *self.keeper;
         Some(match self.next.take()? {
@@ -149,7 +148,6 @@ impl Tidying<'_> {
             Stage::ChooseJudges => {
                 let unusable = keeper.named.iter().filter(|(head, named)| named.is_none() || !is_listed(head));
                 let mut effects = vec![Effect::Report(unusable.map(|(head, _)| *head).collect())];
-                self.next = Some(Stage::DeleteCopies);
                 if hold.is_none() && keeper.lost().next().is_none() {
                     let judges = judges(&keeper.named);
                     keeper.pointers.retain(|head, _| judges.contains(head));
@@ -163,10 +161,24 @@ impl Tidying<'_> {
             Stage::Sweep => {
                 debug_assert!(hold.is_none(), "a hold stops the sweep");
                 debug_assert_eq!(keeper.pointers.keys().next(), keeper.named.keys().next(), "the oldest backup judges");
-                self.next = Some(Stage::DeleteCopies);
-                vec![Effect::Sweep(keeper.pointers.values().cloned().collect())]
+                self.next = Some(Stage::DeleteBare);
+ vec![Effect::Sweep(keeper.pointers.values().cloned().collect())]
             }
-            Stage::DeleteCopies => vec![Effect::DeleteCopies(garbage(objects, &keeper.named, hold))],
+            Stage::DeleteBare if keeper.named.values().flatten().any(|named| named.has_bare_copies) => {
+                keeper.is_without_bare = false;
+                return None;
+            }
+            Stage::DeleteBare if keeper.is_without_bare => return None,
+            Stage::DeleteBare => {
+                // The head of a later attempt that seemed to fail may still arrive.
+                let before = keeper.named.keys().nth_back(KEPT_BACKUPS - 1)?.number;
+                self.next = Some(Stage::End);
+                vec![Effect::DeleteBare { before }]
+            }
+            Stage::End => {
+                keeper.is_without_bare = true;
+                return None;
+            }
         })
     }
 
@@ -181,7 +193,7 @@ impl Tidying<'_> {
     /// Deletes the heads that are not kept, and reads the kept ones. The heads go first, so that no backup is left without its
     /// objects.
     fn expire(&mut self) -> Vec<Effect> {
-        let Written { heads: listed, pins, image, retention_ms, hold, now, .. } = self.written;
+        let Written { heads: listed, requested, image, retention_ms, hold, now, .. } = self.written;
         // The replicas of a restored topic may still need the copies of the backup that was restored.
         if let Some(waited) = self.keeper.restored_for(image, now) {
             return if waited >= RELEASE_DELAY { vec![Effect::ReleaseRestored] } else { Vec::new() };
@@ -190,7 +202,7 @@ impl Tidying<'_> {
         let heads = &Vec::from_iter(listed.iter().chain(named.keys()).copied().into_set());
         let loans = &image.bucket().backups().borrowed;
         let borrowed: Vec<HeadName> = loans.iter().map(|loan| loan.backup.into()).collect();
-        let (kept, dropped) = History { heads, retention_ms, pins, borrowed: &borrowed, hold }.divide();
+        let (kept, dropped) = History { heads, retention_ms, requested, borrowed: &borrowed, hold }.divide();
         debug_assert!(kept.ends_with(&heads[heads.len().saturating_sub(KEPT_BACKUPS)..]), "the last backups stay");
         debug_assert!(hold.is_none_or(|hold| dropped.iter().all(|head| head.cut_ms > hold.since_ms)));
         named.retain(|head, _| kept.binary_search(head).is_ok());
@@ -240,7 +252,7 @@ fn judges(kept: &BTreeMap<HeadName, Option<Named>>) -> Vec<HeadName> {
     judges
 }
 
-/// The pointers of a backup. They were noted a moment before its image, so they count as one sweep older.
+/// The pointers of a backup, with those of its copies. They were noted a moment before its image, so they count as one sweep older.
 fn pointers_of(Head { mut image, partitions, .. }: Head) -> BucketImage {
     let state = image.bucket().state();
     let state = BucketStateRecord { sweep: state.sweep.saturating_sub(1), ..state };
@@ -250,38 +262,8 @@ fn pointers_of(Head { mut image, partitions, .. }: Head) -> BucketImage {
     for record in pointers.chain([state.into()]) {
         image.apply(&record).expect("a head that was decoded has the partitions that it saves");
     }
-    image.bucket().clone()
-}
-
-/// The objects of copies that no backup needs. `kept` must have every head that is left in the bucket.
-///
-/// An object has the number of the attempt that wrote it, and an attempt names only its own objects, those of the newest head,
-/// and those of failed attempts since. So an object that no kept head names can be needed in three cases, and stays in them:
-///
-/// - Its number is that of one of the last [`KEPT_BACKUPS`] backups or higher, or there are not so many yet. The head of an
-///   attempt that seemed to fail, or of another driver's, may still arrive and name it.
-/// - Its number is at most that of a kept head that cannot be read. That head may name it, and may be put back.
-/// - Its number is at most that of the last head before a hold. If a head was lost before the hold, its copies are all that is
-///   left of it.
-///
-/// For example, the kept heads are 2, 5, 6 and 7, and none names the objects 1, 4 and 5. Then 1 and 4 go. If head 2 is
-/// damaged, only 4 goes.
-fn garbage(
-    objects: &AHashSet<ObjectId>,
-    kept: &BTreeMap<HeadName, Option<Named>>,
-    hold: Option<DeletionHold>,
-) -> Vec<ObjectId> {
-    if kept.len() < KEPT_BACKUPS {
-        return Vec::new();
-    }
-    let settled_below = kept.keys().rev().take(KEPT_BACKUPS).map(|head| head.number).min().unwrap_or(0);
-    let last_lost = kept.iter().rfind(|(_, named)| named.is_none()).map(|(head, _)| head.number);
-    let last_held =
-        hold.and_then(|hold| kept.keys().rfind(|head| head.cut_ms <= hold.since_ms)).map(|head| head.number);
-    let spared_up_to = last_lost.max(last_held);
-    let named: AHashSet<_> = kept.values().flatten().flat_map(|named| &named.objects).collect();
-    let is_garbage = |it: &&ObjectId| it.sweep < settled_below && Some(it.sweep) > spared_up_to && !named.contains(it);
-    objects.iter().filter(is_garbage).copied().collect()
+    let copies = partitions.iter().filter_map(|saved| Some((copy_key(saved.key()), saved.copied.as_ref()?.pointer)));
+    image.bucket().clone().with_pointers(copies)
 }
 
 #[cfg(test)]
@@ -292,7 +274,7 @@ mod tests {
     fn the_sweep_judges_by_the_oldest_backup_of_each_generation_and_by_those_after_a_restored_topic() {
         let head = |generation, number, restore: Option<u32>| {
             let named =
-                Named { objects: Vec::new(), restores: Vec::from_iter(restore.map(|after| (TopicId::nil(), after))) };
+                Named { has_bare_copies: false, restores: Vec::from_iter(restore.map(|after| (TopicId::nil(), after))) };
             (HeadName { generation, number, cut_ms: 0 }, (number != 1).then_some(named))
         };
         let restores = [None, None, None, Some(3), Some(3), Some(3), Some(6), None, None];
@@ -301,18 +283,4 @@ mod tests {
         assert_eq!(judges(&kept).iter().map(|head| head.number).collect::<Vec<_>>(), [2, 4, 5, 7, 8, 10]);
     }
 
-    #[test]
-    fn a_copy_goes_once_it_is_older_than_the_last_backups_and_named_by_no_kept_one() {
-        let object = |sweep| ObjectId { sweep, random: 0 };
-        let head = |(number, named)| {
-            (
-                HeadName { generation: 1, number, cut_ms: 0 },
-                Some(Named { objects: vec![object(named)], restores: Vec::new() }),
-            )
-        };
-        let kept = BTreeMap::from([(2, 2), (5, 1), (6, 3), (7, 3)].map(head));
-        assert_eq!(garbage(&(1..=8).map(object).collect(), &kept, None), [object(4)]);
-        let first = BTreeMap::from([(2, 2)].map(head));
-        assert_eq!(garbage(&(1..=2).map(object).collect(), &first, None), [], "the head 1 may still arrive");
     }
-}

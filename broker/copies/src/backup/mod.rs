@@ -1,12 +1,12 @@
 //! Backups of the whole cluster in the bucket, and the restore from them.
 //!
-//! A backup is the metadata, and the end of every partition at one *cut*. For tiered and compacted partitions it also has
-//! *copies* of the batches up to the cut that no pointer covers.
+//! A backup is the metadata, and the end of every partition at one *cut*. It also has a *copy* of each partition's records up to
+//! the cut, as far as no pointer covers them. A copy is a log in the bucket like a tiered one, and later backups continue it
+//! (`broker/durability/tiering/copies.rs`).
 //!
 //! ```text
 //! CLUSTER/generations/GENERATION                  one for each cluster that has owned these objects
-//! CLUSTER/backups/heads/GENERATION-NUMBER-TIME    a complete backup
-//! CLUSTER/backups/copies/NUMBER-RANDOM            batches of many partitions; later backups name them again
+//! CLUSTER/backups/heads/GENERATION-NUMBER-TIME    a complete backup, with the pointers of its copies
 //! ```
 //!
 //! # A backup
@@ -19,7 +19,7 @@
 //! 3. Each notes the high watermarks of `__consumer_offsets`, and then those of all other partitions. So no group's offset
 //!    lies beyond its log, and each transaction has all its markers or none. Then markers go on.
 //! 4. The driver takes the image, and gives the attempt up if a leader has changed (`cut`).
-//! 5. Each broker writes the `copies` that the last backup lacks.
+//! 5. Each broker continues its `copies` up to the cut.
 //! 6. The driver announces the backup in the metadata, and writes the `head`.
 //! 7. `tidy` deletes old backups and lets the sweep of tiered storage run, as the `keeper` decides.
 //!
@@ -31,10 +31,12 @@
 //! | `attempt` | the driver's calls up to the cut |
 //! | `ownership`, `generation` | the check that the bucket is still this cluster's |
 //! | `coverage` | which topics are copied |
-//! | `history`, `pins` | which backups are kept |
+//! | `history` | which backups are kept |
 //! | `inherited` | the defaults of topics that were in effect |
-//! | `reuse` | the copies that the next backup may name again |
-//! | `repack` | objects of copies that are partly dead |
+//! | `reuse` | the copies that the next backup continues |
+//! | `scan` | the transactions and the gaps among batches |
+//! | `bare` | the copies of backups up to format 4 |
+//! | `room` | whether a restore fits the disks |
 //! | `requests`, `commands` | backups on request and at a stop; `weir backup` |
 //!
 //! # Invariants
@@ -48,10 +50,10 @@
 //! - The sweep judges by the oldest kept backup: a settled object that this backup does not reach is reached by no
 //!   later one. A new generation and a restored topic are the exceptions, so the first backups after those count too
 //!   (`keeper`).
-//! - `bucket.backup.all.topics` copies logs and does not tier them. Tiering would change how a topic's replicas start,
-//!   and rule out its compaction.
+//! - A copy does not tier its topic. Tiering would change how the topic's replicas start, and rule out its compaction.
 
 mod attempt;
+mod bare;
 mod commands;
 mod copies;
 mod coverage;
@@ -65,23 +67,25 @@ mod keeper;
 mod lost;
 mod ownership;
 mod participant;
-mod pins;
-mod repack;
+
 mod requests;
 mod restore;
 mod reuse;
+mod room;
+mod scan;
 mod steps;
 #[cfg(test)]
 mod tests;
 mod tidy;
 mod topic_restore;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
+
 use tokio::sync::{Notify, mpsc, watch};
 use weir_bucket::BucketError;
 use weir_client::timestamp::format as time;
@@ -93,11 +97,15 @@ use head::{Head, HeadName};
 use weir_broker::cluster::administration::Administration;
 
 use weir_broker::coordinators::transactions::Transactions;
-use weir_broker::durability::Trims;
+use weir_bucket::BucketConfig;
+use weir_config::bucket::BucketSettings;
+use weir_storage::manager::LogManager;
 use weir_broker::durability::tiering::{Standing, Tiering, is_lost};
 
 pub use coverage::without_bucket;
 pub use generation::is_taken_over;
+pub use lost::Losses;
+pub(crate) use lost::Thorough;
 pub use restore::{Restore, choose_cluster, join_read_only};
 pub use steps::{Answer, Call};
 pub use topic_restore::Payer;
@@ -118,13 +126,15 @@ pub struct Backups {
     interval: Duration,
     calls: mpsc::Sender<participant::Queued>,
     status: Mutex<Status>,
-    pub losses: Arc<lost::Losses>,
+    pub losses: Arc<Losses>,
     ownership: tokio::sync::Mutex<ownership::Ownership>,
     /// Has the driver begin an attempt, and any other broker look at the bucket.
     wake: Notify,
     wanted: Mutex<requests::Wanted>,
     attempted: watch::Sender<requests::Attempted>,
-    trims: Arc<Trims>,
+    logs: Arc<LogManager>,
+    /// The bucket, if it is a directory.
+    directory: Option<PathBuf>,
 }
 
 struct Status {
@@ -135,18 +145,20 @@ struct Status {
 }
 
 impl Backups {
-    /// Starts the tasks on `runtime`. They end with it.
+    /// Starts the tasks on the runtime of `tiering`. They end with it.
     pub fn start(
         node: Arc<Administration>,
         tiering: Arc<Tiering>,
         transactions: Arc<Transactions>,
-        trims: Arc<Trims>,
-        interval: Duration,
-        runtime: &Handle,
+        logs: Arc<LogManager>,
+        settings: &BucketSettings,
     ) -> Arc<Self> {
+        let runtime = tiering.runtime().clone();
+        let interval = settings.upload_interval;
+        let directory = if let BucketConfig::Directory(path) = &settings.bucket { Some(path.clone()) } else { None };
         let (calls, queue) = mpsc::channel(MAX_WAITING_CALLS);
         let status = Mutex::new(Status { since: Instant::now(), failure: None });
-        let losses = lost::Losses::start(node.clone(), transactions.partitions.clone(), tiering.clone(), interval);
+        let losses = Losses::start(node.clone(), transactions.partitions.clone(), tiering.clone(), interval);
         let backups = Arc::new(Self {
             node,
             tiering,
@@ -159,8 +171,9 @@ impl Backups {
             wake: Notify::new(),
             wanted: Mutex::default(),
             attempted: watch::Sender::new(None),
-            trims,
-        });
+logs,
+directory,
+});
         let watched = Arc::downgrade(&backups);
         backups.node.troubles.watch_all(move || watched.upgrade().map(|it| it.troubles()).unwrap_or_default());
         runtime.spawn(participant::run(backups.clone(), queue));

@@ -13,9 +13,9 @@ use weir_coordinator::CONSUMER_OFFSETS;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::Backups;
-use super::copies::{Copier, Noted};
-use super::coverage::Coverage;
-use super::steps::{Answer, Call, Done, End, Kind, Report, STEP_TIMEOUT, Step};
+use super::copies::{Copier, Noted, Terms};
+use super::coverage::{Coverage, withholds_tail};
+use super::steps::{Answer, Call, Continued, Done, End, Kind, Report, STEP_TIMEOUT, Step};
 
 /// However short the backups' retention is, no log is copied anew for its dropped records more often than once in so many upload
 /// intervals.
@@ -92,37 +92,44 @@ async fn take_step<'a>(backups: &'a Backups, slot: &mut Option<Attempt<'a>>, cal
             *slot = Some(attempt);
             return Ok(Done::Released(Report { applied, shards, ends }));
         }
-        (Step::Copy { number, cut_ms, earlier }, Some(Attempt { uploads, noted, .. })) => {
-            let erasure_ms = backups.retention_ms().max(MIN_ERASURE_INTERVALS * backups.interval.as_millis() as i64);
-            let mut copier =
-                Copier::new(number, cut_ms, backups.tiering.store.encrypts(), erasure_ms, AHashMap::from_iter(earlier));
-            let (tails, others): (Vec<_>, Vec<_>) = noted.into_iter().partition(|it| it.end.kind == Kind::Tiered);
-            // The next backup needs few of the tails, so they share no object with copies that last.
-            copier = copier.copy(&backups.tiering.store, tails).await?;
-            drop(uploads);
-            return Ok(copier.copy(&backups.tiering.store, others).await?.finish());
+        (Step::Copy { continued: None, .. }, _) => {
+            return Err("it is of a later release than the broker that makes the backups. Upgrade the broker with the lowest id next".to_owned());
+        }
+        (Step::Copy { cut_ms, continued: Some(continued), .. }, Some(Attempt { uploads, noted, .. })) => {
+            return copy(backups, cut_ms, continued, noted, uploads).await;
         }
         _ => return Err("another broker has begun a backup".to_owned()),
     }
     Ok(Done::Nothing)
 }
 
+/// Each kind of copy gets objects of its own, because their parts die at different times: tails with the next upload, and
+/// compacted logs when they are copied anew.
+async fn copy(backups: &Backups, cut_ms: i64, continued: Continued, mut noted: Vec<Noted>, uploads: Paused<'_>) -> Answer {
+    let tiering = &backups.tiering;
+    let erasure_ms = backups.retention_ms().max(MIN_ERASURE_INTERVALS * backups.interval.as_millis() as i64);
+    let mut copier = Copier::new(Terms { sweep: continued.sweep, cut_ms, encrypts: tiering.store.encrypts(), erasure_ms });
+    let mut earlier = AHashMap::from_iter(continued.copies);
+    noted.retain(|it| it.end.kind != Kind::Unsaved);
+    let tails = noted.extract_if(.., |it| it.end.kind == Kind::Tiered).collect();
+    let compacted = noted.extract_if(.., |it| it.log.config().cleanup.compact).collect();
+    copier = copier.copy(tiering, tails, &mut earlier).await?;
+    drop(uploads);
+    copier = copier.copy(tiering, compacted, &mut earlier).await?;
+    copier.copy(tiering, noted, &mut earlier).await?.store(tiering).await
+}
+
 /// Notes the partitions that this broker leads and serves: those of the groups' offsets, or all others.
 async fn note_ends(backups: &Backups, of_offsets: bool, all_topics: bool) -> Result<Vec<Noted>, String> {
     let (mut partitions, image) = (backups.transactions.partitions.all(), backups.node.image());
     partitions.retain(|partition| (*partition.topic().name == *CONSUMER_OFFSETS.name) == of_offsets);
-    let trims = {
-        let mut trims = backups.trims.lock();
-        trims.retain(|key, _| image.partition(key.0, key.1).is_some());
-        trims.clone()
-    };
     let note = move |partition: Arc<Partition>| {
         let coverage = Coverage { image: &image, all_topics };
         let topic = partition.topic();
         let kind = coverage.kind(&topic.name, topic.config.load().log.cleanup.compact);
-        let is_withheld = kind == Kind::Tiered && !coverage.copies_tail(&topic.name);
+        let is_withheld = kind == Kind::Tiered && withholds_tail(&image, &topic.name);
         let mut noted = note_end(partition, kind)?;
-        noted.end.trimmed_to = trims.get(&noted.end.key).copied();
+        
         if is_withheld && noted.partition.is_copy() {
             // After a restore, its link fetches the rest again.
             noted.end.offset = noted.start;
@@ -152,7 +159,7 @@ fn note_end(partition: Arc<Partition>, kind: Kind) -> Option<Noted> {
     let start = Draft::first_offset(pointer.as_ref(), local_start).min(offset);
     let stable = log.last_stable_offset().min(offset);
     Some(Noted {
-        end: End { key: partition.key(), leader_epoch, offset, kind, trimmed_to: None },
+        end: End { key: partition.key(), leader_epoch, offset, kind },
         stable,
         start,
         pointer,

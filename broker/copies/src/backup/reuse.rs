@@ -1,56 +1,60 @@
-//! The copies that the next backup may name again, and its number. Pure.
+//! The copies that the next backup continues, and its number. Pure.
 
-use ahash::{AHashMap, AHashSet};
+use ahash::AHashMap;
+use weir_broker::durability::tiering::{Pointers, copy_key};
 use weir_broker::partition::PartitionKey;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::BackupsRecord;
-use weir_protocol::bucket::ObjectId;
 
-use super::head::{Copied, Head, HeadName, Saved};
+use super::bare::BareCopy;
+use super::head::{HeadName, LogCopy, Saved};
+use super::lost::output::covering;
 
-pub(super) type Copies = AHashMap<PartitionKey, Vec<Copied>>;
-
-/// The copies of the newest backup, or of failed attempts since.
+/// The partitions of the newest backup, or of failed attempts since.
 #[derive(Default)]
 pub(super) struct Reusable {
-    pub(super) copies: Copies,
-    /// The generation of the logs that they are of.
-    generation: u64,
+    saved: AHashMap<PartitionKey, Saved>,
 }
 
 impl Reusable {
-    /// The copies of the newest head; none if it is lost.
-    pub(super) fn of(name: HeadName, head: Option<&Head>) -> Self {
-        let mut reusable = Self { copies: Copies::new(), generation: name.generation };
-        reusable.on_copied(head.map_or(&[], |head| &head.partitions));
-        reusable
-    }
-
-    /// Forgets the logs that lack an object. `sizes` has the objects of copies at the start of an attempt in `generation`.
-    pub(super) fn on_listing(&mut self, generation: u64, sizes: &AHashMap<ObjectId, u64>) {
-        // The logs of another generation are not these, and a restore may have fallen back behind its newest head.
-        if std::mem::replace(&mut self.generation, generation) != generation {
-            self.copies.clear();
-        }
-        self.copies.retain(|_, copies| copies.iter().all(|copy| sizes.contains_key(&copy.at.object)));
-    }
-
     /// Notes the copies that brokers have stored, even if the attempt fails.
     pub(super) fn on_copied(&mut self, partitions: &[Saved]) {
-        for saved in partitions {
-            if saved.copies.is_empty() {
-                self.copies.remove(&saved.key());
-            } else {
-                self.copies.insert(saved.key(), saved.copies.clone());
-            }
-        }
+        self.saved.extend(partitions.iter().map(|saved| (saved.key(), saved.clone())));
     }
 
     /// Drops the `partitions` that the image of the cut lacks, and forgets the copies of all but the rest.
     pub(super) fn on_cut(&mut self, partitions: &mut Vec<Saved>, image: &MetadataImage) {
         partitions.retain(|saved| image.partition(saved.topic_id, saved.partition).is_some());
-        let saved: AHashSet<_> = partitions.iter().map(Saved::key).collect();
-        self.copies.retain(|key, _| saved.contains(key));
+        self.saved.clear();
+        self.on_copied(partitions);
+    }
+
+    /// Has the next backup copy a partition anew.
+    pub(super) fn forget(&mut self, key: PartitionKey) {
+        self.saved.remove(&key);
+    }
+
+    /// The pointers of the copies. A partition without a copy has an empty one, which tells the sweep that it still exists.
+    pub(super) fn pointers(&self) -> Pointers {
+        let pointer = |it: &Saved| it.copied.as_ref().map_or_else(|| covering(it.end, it.end, None), |copy| copy.pointer);
+        self.saved.iter().map(|(key, saved)| (copy_key(*key), pointer(saved))).collect()
+    }
+
+    /// Takes the [pointers](Self::pointers) back, after the rewriting of objects may have changed them.
+    pub(super) fn on_rewritten(&mut self, pointers: &Pointers) {
+        for (key, saved) in &mut self.saved {
+            if let Some((copy, pointer)) = saved.copied.as_mut().zip(pointers.get(&copy_key(*key))) {
+                copy.pointer = *pointer;
+            }
+        }
+    }
+
+    pub(super) fn copy(&self, key: PartitionKey) -> Option<LogCopy> {
+        self.saved.get(&key)?.copied.clone()
+    }
+
+    pub(super) fn bare(&self, key: PartitionKey) -> Option<Vec<BareCopy>> {
+        self.saved.get(&key).map(|saved| saved.bare.clone()).filter(|bare| !bare.is_empty())
     }
 }
 

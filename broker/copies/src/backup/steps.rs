@@ -5,13 +5,15 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
+use weir_broker::durability::tiering::on_disk;
 use weir_broker::partition::PartitionKey;
 use weir_broker::peers::{Purpose, other_metadata_than};
 use weir_private::Message;
 use weir_private::numbers::PrivateApi;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 
-use super::head::{Copied, Saved};
+use super::bare::BareCopy;
+use super::head::{LogCopy, Saved};
 use super::{Backups, requests};
 
 /// Time limit of a step that waits for the store.
@@ -62,12 +64,23 @@ pub(super) enum Step {
     NoteLogs,
     /// Let markers go on, and report the ends.
     Release,
-    /// Write copies up to the ends.
-    Copy { number: u32, cut_ms: i64, earlier: Vec<(PartitionKey, Vec<Copied>)> },
+    /// Write copies up to the ends. A broker of the previous release reads `number` and `earlier` instead of `continued`, and as
+    /// the driver it sends only those.
+    Copy { number: u32, cut_ms: i64, earlier: Vec<(PartitionKey, Vec<BareCopy>)>, continued: Option<Continued> },
     /// The attempt has ended, with the time of its cut or the cause of its failure. May come after any step.
     End(Result<i64, String>),
     /// No step of an attempt: a broker asks the driver for a backup.
     Request { purpose: requests::Purpose, ticket: Option<i64> },
+    /// No step of an attempt: a broker that restores a topic asks for the free space.
+    FreeSpace,
+}
+
+/// The state from which a broker goes on copying.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Continued {
+    /// The sweep number of the new objects.
+    pub(super) sweep: u32,
+    pub(super) copies: Vec<(PartitionKey, LogCopy)>,
 }
 
 /// The outcome of a step; an error is a cause in words.
@@ -79,6 +92,8 @@ pub enum Done {
     Nothing,
     Released(Report),
     Requested(requests::Progress),
+    /// In bytes, for each log directory that takes new replicas.
+    FreeSpace(Vec<u64>),
     /// With a failure, the copies only serve the next attempt.
     Copied {
         partitions: Vec<Saved>,
@@ -103,10 +118,7 @@ pub(super) struct End {
     pub(super) leader_epoch: LeaderEpoch,
     pub(super) offset: Offset,
     pub(super) kind: Kind,
-    /// The offset up to which a client has had this leader delete records.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) trimmed_to: Option<Offset>,
-}
+    }
 
 /// The part of a partition that a backup copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,9 +138,21 @@ impl Backups {
         if let Step::Request { purpose, ticket } = call.step {
             return Ok(Done::Requested(self.on_request(purpose, ticket).await));
         }
+        if let Step::FreeSpace = call.step {
+            return Ok(Done::FreeSpace(self.free_space().await));
+        }
         let (answer, answered) = oneshot::channel();
         self.calls.try_send((call, answer)).map_err(|_| "an earlier step has not ended")?;
         answered.await.unwrap_or_else(|_| Err("the attempt was abandoned".to_owned()))
+    }
+
+    async fn free_space(&self) -> Vec<u64> {
+        let logs = self.logs.clone();
+        let mut dirs = on_disk(move || logs.dirs_with(|_| false)).await.unwrap_or_default();
+        let image = self.node.image();
+        let cordoned = image.broker(self.node.id()).and_then(|broker| broker.cordoned_log_dirs.as_deref());
+        dirs.retain(|dir| dir.offline.is_none() && cordoned.is_none_or(|cordoned| !cordoned.contains(&dir.id)));
+        dirs.iter().filter_map(|dir| u64::try_from(dir.usable_bytes).ok()).collect()
     }
 
     /// Has a broker take a step. Gives up as soon as that broker is out of service.

@@ -30,10 +30,11 @@ pub(super) async fn run(backups: &Backups, mut tidying: Tidying<'_>, before: &Bu
                 }
                 Effect::Report(unusable) => report(backups, &unusable),
                 Effect::Sweep(kept) => backups.tiering.on_backup(Reach { present: before.clone(), kept }),
-                Effect::DeleteCopies(objects) => {
-                    delete(backups, objects.iter().map(|it| store.name(Folder::Copies, *it)).collect()).await?;
+                Effect::DeleteBare { before } => {
+                    let objects = store.list(Folder::Copies).await.map_err(|error| error.to_string())?;
+                    let garbage = objects.into_iter().filter(|object| object.sweep < before);
+                    delete(backups, garbage.map(|it| store.name(Folder::Copies, it)).collect()).await?;
                 }
-            }
         }
     }
     Ok(())

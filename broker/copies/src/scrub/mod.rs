@@ -5,19 +5,19 @@
 //! | `round` | the way through all partitions, and its file, so that a round goes on after a restart |
 //! | `disks` | the round over the logs, and the list of damaged segments; the thread `weir-scrub` |
 //! | `mending` | one attempt to mend a segment |
-//! | `sources` | reads from other replicas and from the bucket for that |
-//! | `objects` | the round over the objects of the partitions that this broker leads, on the thread `weir-bucket` |
-//! | `parts` | the parts of a partition in the bucket, read past the cache |
+//! | `sources`, `chunk` | reads from other replicas and from the bucket for that |
+//! | `objects` | the round over the objects in the bucket, on the thread `weir-bucket` |
 //! | `reports` | the words for the log and for `weir health` |
 //!
 //! A read, an upload or a compaction that meets damage does not wait for a round: its segment is examined at once.
 //!
 //! Between rounds the scrub is one timer on the controller's runtime. `weir-scrub` exists only while it has work.
 
+mod chunk;
 mod disks;
 mod mending;
 mod objects;
-mod parts;
+
 mod reports;
 mod round;
 mod sources;
@@ -42,6 +42,8 @@ use weir_protocol::ids::Offset;
 use weir_quorum::MetadataPublisher;
 use weir_storage::log::Log;
 use weir_storage::manager::LogManager;
+
+use crate::backup::Losses;
 
 /// Time after a start in which no round runs: the node has its logs to recover and its leaders to catch up with.
 const START_DELAY: Duration = Duration::from_secs(300);
@@ -89,6 +91,7 @@ pub struct ScrubParts {
     pub logs: Arc<LogManager>,
     pub peers: Arc<Peers>,
     pub tiering: Option<Arc<Tiering>>,
+ pub losses: Option<Arc<Losses>>,
     pub figures: Arc<Figures>,
 }
 
@@ -101,7 +104,7 @@ pub struct Figures {
     pub damaged_segments: AtomicU64,
     pub bucket_bytes: AtomicU64,
     pub bucket_rounds: AtomicU64,
-    pub damaged_objects: AtomicU64,
+    
 }
 
 /// `scrub.*`. Rates are in bytes per second, and 0 stands for off.
@@ -133,7 +136,7 @@ struct Suspects {
 impl Scrub {
     /// Starts the scrub, which reads nothing yet.
     pub fn start(parts: ScrubParts) -> Running {
-        let ScrubParts { node, partitions, logs, peers, tiering, figures } = parts;
+        let ScrubParts { node, partitions, logs, peers, tiering, losses, figures } = parts;
         let scrub = Arc::new(Self {
             started: Instant::now(),
             settings: watch::Sender::new(Settings::of(&node, &node.image())),
@@ -155,8 +158,7 @@ impl Scrub {
             }
         }));
         scrub.node.controller.runtime().spawn(disks::run(scrub.clone()));
-        if let Some(tiering) = &scrub.tiering {
-            tiering.runtime().spawn(objects::run(scrub.clone(), tiering.clone()));
+        if let Some((tiering, losses)) = scrub.tiering.as_ref().zip(losses) { tiering.runtime().spawn(objects::run(scrub.clone(), losses));
         }
         Running(scrub)
     }

@@ -17,7 +17,8 @@ use weir_protocol::ids::{BrokerId, Offset};
 use weir_protocol::messages::FetchRequest;
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 
-use super::{Scrub, parts};
+use super::Scrub;
+use super::chunk::read_chunk;
 
 /// The bytes that are asked for at once. A larger batch is sent whole.
 const FETCH_BYTES: i32 = 1 << 20;
@@ -74,7 +75,7 @@ impl OtherCopy {
             Self::Bucket(tiering) => {
                 let Some(pointer) = partition.pointer() else { return Ok(Bytes::new()) };
                 // The store's connections belong to that runtime.
-                let read = tiering.runtime().spawn(parts::read_chunk(tiering.clone(), partition.key(), pointer, from));
+                let read = tiering.runtime().spawn(read_chunk(tiering.clone(), partition.key(), pointer, from));
                 read.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
             }
         }

@@ -253,11 +253,10 @@ fn bucket(inputs: &mut TaskInputs<'_>) -> Started {
         runtime: thread.handle().clone(),
     };
     let keys = inputs.config.key_wrap()?;
-    let tiering =
-        Tiering::start(parts, &|| Bucket::open(&settings.bucket, keys.clone())).map_err(StartError::Bucket)?;
+    let tiering = Tiering::start(parts, &|retries| Bucket::open_with(&settings.bucket, keys.clone(), retries))
+        .map_err(StartError::Bucket)?;
     let (node, transactions) = (broker.administration.clone(), broker.transactions.clone());
-    let trims = broker.durability.trims.clone();
-    let backups = Backups::start(node, tiering.clone(), transactions, trims, settings.upload_interval, thread.handle());
+    let backups = Backups::start(node, tiering.clone(), transactions, broker.logs.clone(), settings);
     broker.durability.install(tiering);
     inputs.copies.backups.get_or_init(|| backups);
     // Its tasks may wait for a disk or a store that does not answer.
@@ -353,6 +352,7 @@ fn scrub(inputs: &mut TaskInputs<'_>) -> Started {
         logs: broker.logs.clone(),
         peers: inputs.peers.clone(),
         tiering: broker.durability.tiering().cloned(),
+        losses: inputs.copies.backups.get().map(|backups| backups.losses.clone()),
         figures: inputs.copies.scrub_figures.clone(),
     }))))
 }

@@ -75,7 +75,7 @@ pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispa
                     }
                     return Ok(low);
                 }
-                call.node.durability.on_trim(&partition, before);
+
                 let is_tiered = partition.is_tiered() || partition.pointer().is_some();
                 if !is_tiered {
                     delete(&call, &partition, before)?;

@@ -165,10 +165,10 @@ impl Loader {
         self.loaded.notify_waiters();
     }
 
-    /// Reads a copy of a backup. Only one replica needs it, and only once, so it stays out of the cache.
-    pub(super) async fn copy(&self, at: Extent) -> Result<Bytes, BucketError> {
-        let outcome = self.store.get_range(&self.store.name(Folder::Copies, at.object), at.range()).await;
-        self.note_damage(&mut self.state.lock(), at, &outcome, Store::report_copy);
+    /// Reads the batches of a part for a restored replica. Only that needs them, and only once, so they stay out of the cache.
+    pub(super) async fn copy(&self, part: Entry) -> Result<Bytes, BucketError> {
+        let outcome = self.store.get_range(&self.store.name(part.folder(), part.at.object), part.at.range()).await;
+        self.note_damage(&mut self.state.lock(), part.at, &outcome, Store::report_copy);
         outcome
     }
 

@@ -29,6 +29,7 @@
 //! | `store` | the bucket with this cluster's names, and the troubles of the store |
 //! | `loader`, `windows` | reads through the cache; one request for the small ranges of an object |
 //! | `splice` | new parts in the place of old ones |
+//! | `copies` | the logs that backups write |
 //! | `cut_back` | drops the records of a failover drill |
 //! | `failed_deletions`, `ring_keys` | the troubles of deletions that fail, and of keys that this broker cannot open |
 //! | `search`, `epochs`, `disk_look_up` | look-ups by time and by leader epoch, and those that wait for the disk |
@@ -51,6 +52,7 @@
 //! - Uploads keep no state of their own, and so are no `LeaderWork`. Each round begins from the pointers.
 
 mod cache;
+mod copies;
 mod cut_back;
 pub mod decide;
 mod disk_look_up;
@@ -85,7 +87,7 @@ use ahash::AHashMap;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
-use weir_bucket::{Bucket, BucketError};
+use weir_bucket::{Bucket, BucketError, Retries};
 use weir_config::bucket::BucketSettings;
 use weir_config::in_metadata::layers;
 use weir_config::{Key, Text, key};
@@ -100,6 +102,7 @@ use crate::cluster::administration::Administration;
 use crate::partition::decide::Throttle;
 use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionKey, PartitionTable};
 
+pub use copies::{Pointers, copy_key};
 pub use cut_back::Kept;
 pub use figures::Lag;
 pub(crate) use figures::{Figures, Requests};
@@ -140,7 +143,10 @@ pub struct Tiering {
     backed_up: watch::Sender<Option<Arc<Reach>>>,
     fetch_quota: Mutex<Throttle>,
     manifests_in_use: Mutex<ManifestsInUse>,
-    lost: Mutex<Arc<Lost>>,
+    /// The copies that the next backup continues, by their [`copy_key`].
+    copies: Mutex<Pointers>,
+    /// Locked by a backup, and by a splice of copies.
+    copying: tokio::sync::Mutex<()>,
     pub findings: findings::Findings,
     pub figures: Arc<Figures>,
 }
@@ -169,19 +175,26 @@ impl Tiering {
     /// Starts the tasks on `parts.runtime`. They end with it. `open` opens the bucket, and asks the store nothing.
     pub fn start(
         parts: TieringParts,
-        open: &dyn Fn() -> Result<Bucket, BucketError>,
+        open: &dyn Fn(Retries) -> Result<Bucket, BucketError>,
     ) -> Result<Arc<Self>, BucketError> {
         let TieringParts { node, partitions, workers, settings, runtime } = parts;
         let figures = Arc::new(Figures::default());
         let cluster_id = node.controller.cluster_id().clone();
-        let store =
-            |trouble| Ok(Store::new(open()?, cluster_id.clone(), node.troubles.clone(), figures.clone(), trouble));
+        let store = |trouble, retries| {
+            Ok(Store::new(open(retries)?, cluster_id.clone(), node.troubles.clone(), figures.clone(), trouble))
+        };
         let wakes = partitions.local().committed().clone();
-        let loader = Loader::new(store("bucket reads")?, settings.cache_bytes, runtime.clone(), wakes);
+        let loader = Loader::new(store("bucket reads", Retries::Quick)?, settings.cache_bytes, runtime.clone(), wakes);
         // Its requests are too rare to end a trouble in time, and the other stores report the same failures.
-        let unreported = Store::new(open()?, cluster_id.clone(), Default::default(), figures.clone(), "bucket sweeps");
+        let unreported = Store::new(
+            open(Retries::Patient)?,
+            cluster_id.clone(),
+            Default::default(),
+            figures.clone(),
+            "bucket sweeps",
+        );
         let tiering = Arc::new(Self {
-            store: store("bucket writes")?,
+            store: store("bucket writes", Retries::Patient)?,
             loader: Arc::new(loader),
             upkeep: Arc::new(Loader::for_upkeep(unreported, runtime.clone())),
             uploader: Default::default(),
@@ -189,7 +202,8 @@ impl Tiering {
             backed_up: watch::Sender::new(None),
             fetch_quota: Mutex::new(Throttle::new(QUOTA_BURST_MS)),
             manifests_in_use: Mutex::new(ManifestsInUse::new(settings.sweep_interval)),
-            lost: Mutex::default(),
+            copies: Mutex::default(),
+            copying: Default::default(),
             findings: findings::Findings::default(),
             figures,
             node,
@@ -222,11 +236,6 @@ impl Tiering {
     /// The store for reads. A success there does not end the report of failing writes.
     pub fn reads(&self) -> &Store {
         &self.loader.store
-    }
-
-    /// Keeps the segments with these offsets from local retention, in the place of those of the last call.
-    pub fn keep_on_disk(&self, lost: Lost) {
-        *self.lost.lock() = Arc::new(lost);
     }
 
     /// `remote.fetch.max.wait.ms`.

@@ -73,7 +73,6 @@ fn delete_and_measure(
     tiering: &Arc<Tiering>,
     partitions: &[Arc<Partition>],
 ) -> (BTreeMap<Arc<str>, Lag>, Vec<PointerMove>) {
-    let lost = tiering.lost.lock().clone();
     let is_proved = tiering.store.is_proved();
     let now_ms = tiering.node.expiry_ms();
     let mut lags = BTreeMap::<_, Lag>::new();
@@ -88,9 +87,7 @@ fn delete_and_measure(
         partition.follow_committed_start(&log);
         let mut safe = uploaded(pointer.as_ref());
         let local_start = log.log_start_offset();
-        let scrubbed = lost.get(&partition.key()).into_iter().flatten().find(|it| it.end > local_start);
-        let kept = tiering.findings.first_kept(partition.key(), local_start);
-        if let Some(first_lost) = scrubbed.map(|it| it.start).into_iter().chain(kept).min() {
+        if let Some(first_lost) = tiering.findings.first_kept(partition.key(), local_start) {
             safe = Uploaded { end: safe.end.min(first_lost), end_epoch: LeaderEpoch::NONE, ..safe };
         }
         if !is_proved {

@@ -139,6 +139,8 @@ impl Tiering {
 
     /// Makes one attempt for each edit in `open`, and returns those that need another.
     async fn swap_pointers(&self, sweep: u32, all: &mut [Pending], open: &[usize]) -> Result<Vec<usize>, SpliceError> {
+        let has_copies = open.iter().any(|number| self.copy(all[*number].edit.key).is_some());
+        let _held = if has_copies { Some(self.hold_copies().await) } else { None };
         // This reads the pages, so that uploads are paused only for the writes.
         self.prepare(all, open).await;
         let _paused = self.pause_uploads().await;
@@ -160,26 +162,33 @@ impl Tiering {
             self.store.put(&self.store.name(Folder::Manifests, object), content).await?;
         }
         let mut moves = Vec::new();
-        for ((number, swap), at) in swaps.iter_mut().zip(places) {
+        let mut asked = Vec::new();
+        for ((number, mut swap), at) in swaps.into_iter().zip(places) {
             swap.after.end.manifest = Some(at);
-            all[*number].tried = Some(swap.after);
-            let (topic_id, partition) = all[*number].edit.key;
-            let change = PointerChange::Replace { before: Some(swap.before), after: swap.after };
+            let Swap { before, after, .. } = *swap;
+            let pending = &mut all[number];
+            pending.tried = Some(after);
+            if self.swap_copy(pending.edit.key, before, after) {
+                pending.outcome = Ok(after);
+                continue;
+            }
+            let (topic_id, partition) = pending.edit.key;
+            let change = PointerChange::Replace { before: Some(before), after };
             moves.push(PointerMove { topic_id, partition, leader_epoch: LeaderEpoch::NONE, change });
+            asked.push((number, after));
         }
         let mut again = Vec::new();
-        for ((number, swap), outcome) in swaps.into_iter().zip(self.move_pointers(moves).await) {
+        for ((number, after), outcome) in asked.into_iter().zip(self.move_pointers(moves).await) {
             again.extend(outcome.as_ref().is_err_and(is_worth_another_swap).then_some(number));
-            all[number].outcome = outcome.map(|()| swap.after).map_err(SpliceError::Controller);
+            all[number].outcome = outcome.map(|()| after).map_err(SpliceError::Controller);
         }
         Ok(again)
     }
 
     async fn prepare(&self, all: &[Pending], open: &[usize]) -> Vec<Result<Prepared, SpliceError>> {
-        let image = self.node.image();
         let prepared = open.iter().map(|number| {
             let pending = &all[*number];
-            pending.prepare(&self.upkeep, image.bucket().pointer(pending.edit.key.0, pending.edit.key.1).copied())
+            pending.prepare(&self.upkeep, self.log(pending.edit.key))
         });
         stream::iter(prepared.collect::<Vec<_>>()).buffered(PARALLEL_MANIFESTS).collect().await
     }

@@ -32,13 +32,14 @@ fn each_end_of_the_backups_of_a_topic_is_named() {
     let bucket = TempDir::new().unwrap();
     let site = Site::start_with(&[&format!("bucket.url={}", bucket.path().display())]);
     let topic = |setting| format!("topics: [{{name: a, settings: {{retention.ms: -1, {setting}}}}}]");
+    site.apply(&topic(""), "").said(0, &[]);
+    site.apply(&topic("backup.enable: false"), "--check").said(3, &["no longer be backed up"]);
+    site.weir("config set brokers bucket.backup.all.topics=false").said(0, &[]);
     for setting in ["cleanup.policy: compact", "backup.enable: true"] {
         site.apply(&topic(setting), "").said(0, &[]);
         site.apply(&topic(""), "--prune").said(1, &["no longer be backed up", "--yes"]);
         site.apply(&topic(""), "--prune --yes").said(0, &[]);
     }
-    site.apply("settings: {bucket.backup.all.topics: true}", "").said(0, &[]);
-    site.apply(&topic("backup.enable: false"), "--check").said(3, &["no longer be backed up"]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use futures_util::stream::{self, StreamExt};
 use serde::Serialize;
 use weir_client::{Admin, Client, ClientError, CoordinatorKind};
 use weir_private::topic_restore::{
-    Committed, GroupOffsets, RestoreTopic, Restored, TopicRestoreAnswer, TopicRestoreRequest,
+    Committed, GroupOffsets, OffsetsOfGroup, RestoreTopic, Restored, TopicRestoreAnswer, TopicRestoreRequest,
 };
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -29,6 +29,14 @@ pub async fn restore(client: &Client, asked: RestoreTopic) -> Result<Restored, U
 pub async fn group_offsets(client: &Client, topic: &str) -> Result<GroupOffsets, Unanswered> {
     match brokers::ask_any(client, &TopicRestoreRequest::GroupOffsets { topic: topic.to_owned() }).await? {
         TopicRestoreAnswer::GroupOffsets(offsets) => Ok(offsets),
+        _ => Err(other_answer()),
+    }
+}
+
+/// The offsets that a group had in the newest backup of `at_ms` or before.
+pub async fn offsets_of_group(client: &Client, group: &str, at_ms: i64) -> Result<OffsetsOfGroup, Unanswered> {
+    match brokers::ask_any(client, &TopicRestoreRequest::OffsetsOfGroup { group: group.to_owned(), at_ms }).await? {
+        TopicRestoreAnswer::OffsetsOfGroup(offsets) => Ok(offsets),
         _ => Err(other_answer()),
     }
 }

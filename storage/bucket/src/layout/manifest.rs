@@ -17,7 +17,7 @@ use weir_protocol::bucket::Extent;
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 
-use super::{CHUNK_BYTES, LayoutError, reader, require, writer};
+use super::{CHUNK_BYTES, Folder, LayoutError, reader, require, writer};
 
 /// The number of entries in a page. A manifest of a million parts has five levels, and 75 entries at most.
 pub const PAGE_ENTRIES: usize = 16;
@@ -46,6 +46,11 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// The folder of its object. An entry without an index stands for the bare batches of a backup up to format 4.
+    pub fn folder(&self) -> Folder {
+        if self.level == 0 && self.index_length == 0 { Folder::Copies } else { Folder::Data }
+    }
+
     /// Whether this part is so small that one request reads its batches and its index.
     pub fn is_read_whole(&self) -> bool {
         self.at.length <= CHUNK_BYTES

@@ -55,7 +55,7 @@ pub enum Folder {
     Data,
     /// Manifests.
     Manifests,
-    /// Bare batches that backups name. The first number of such an object is that of its backup.
+    /// The bare batches that backups up to format 4 name. The first number of such an object is that of its backup.
     Copies,
 }
 

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use ahash::AHashMap;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
+use weir_broker::durability::tiering::copy_key;
 use weir_broker::partition::Partition;
 use weir_controller::decide::MovePointersRequest;
 use weir_private::Refused;
@@ -136,7 +137,9 @@ impl Losses {
         let image = self.node.image();
         for damaged in answer.lost.iter().chain(&answer.recovered) {
             if let Some(topic_id) = image.topic_id(&damaged.topic) {
-                self.tiering.findings.suspect((topic_id, PartitionIndex(damaged.partition)), range_of(damaged));
+                let key = (topic_id, PartitionIndex(damaged.partition));
+                self.tiering.findings.suspect(key, range_of(damaged));
+                self.tiering.findings.suspect(copy_key(key), range_of(damaged));
             }
         }
         Ok(answer)

@@ -79,14 +79,15 @@ impl Lineage {
     pub(super) fn without_dropped(&self, head: HeadName, image: &MetadataImage, mut saved: Saved) -> Saved {
         let is_earlier = self.last.is_none_or(|(last, _)| head != last);
         let Some(origin) = self.links.of_topic(saved.topic_id).filter(|_| is_earlier) else { return saved };
-        let last_epoch = saved.copies.last().map(|it| it.last_epoch).or(saved.pointer.map(|it| it.end.epoch));
+        let last_epoch = saved.copy().map(|it| it.pointer).or(saved.pointer).map(|it| it.end.epoch);
         let drill = origin.dropped.iter().find(|tail| last_epoch.is_some_and(|epoch| tail.epochs.contains(&epoch)));
         let leader_epoch = image.partition(saved.topic_id, saved.partition).map(|it| it.leader_epoch);
         let resync = origin.resynced.get(&saved.partition).filter(|it| leader_epoch <= Some(it.leader_epoch));
-        let starts = drill.map(|tail| tail.start_of(saved.partition)).into_iter().chain(resync.map(|it| it.from));
+        let mut has_copy = true;
+let starts = drill.map(|tail| tail.start_of(saved.partition)).into_iter().chain(resync.map(|it| it.from));
         if let Some(end) = starts.min() {
             saved.end = saved.end.min(end);
-            saved.copies.retain(|copy| copy.end <= end);
+            has_copy = saved.copy().is_none_or(|copy| copy.pointer.end.offset <= end);
             // A drill's parts may name aborted transactions, so only the search of single parts takes them.
             saved.pointer.take_if(|pointer| drill.is_some() || end < pointer.end.offset);
         }
@@ -94,9 +95,7 @@ impl Lineage {
         let then = image.links().of_topic(saved.topic_id);
         let is_after_promotion =
             then.is_some_and(|it| it.is_promoted() && it.first_own_epoch == origin.first_own_epoch);
-        if !is_after_promotion && !image.has_backup_history() {
-            saved.copies.clear();
-        }
+        if !has_copy || (!is_after_promotion && !image.has_backup_history()) { saved.copied = None; saved.bare.clear(); }
         saved
     }
 

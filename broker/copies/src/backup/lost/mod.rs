@@ -16,13 +16,15 @@
 //! | `loss` | a loss, and its words |
 //! | `sources`, `lineage` | the places in the bucket that may hold lost records, and which of them are this cluster's |
 //! | `producers` | the producers at the end of a rebuilt manifest |
-//! | `tail` | the aborted transactions among a backup's copies |
+//! | `copy` | the parts of a backup's copy |
 //! | `repair` | the three steps for a tiered partition that this broker leads |
 //! | `restored` | the same for a restored partition that waits for its copies |
-//! | `watch` | the routine check of listings against pointers |
+//! | `watch` | the routine check of listings against pointers, and the repairs that follow |
+//! | `thorough` | the check that reads the objects, for the scrub |
 //! | `report` | the trouble for `weir health` |
 //! | `jobs`, `verify` | the work of the commands |
 
+pub(super) mod copy;
 mod jobs;
 pub(super) mod lineage;
 pub(super) mod loss;
@@ -35,11 +37,11 @@ pub(super) mod restored;
 pub(super) mod salvage;
 pub(super) mod sources;
 pub(super) mod survey;
-pub(super) mod tail;
+mod thorough;
 mod verify;
 mod watch;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,8 +50,9 @@ use weir_bucket::BucketError;
 use weir_controller::decide::ApiError;
 
 use loss::Loss;
+pub(crate) use thorough::Thorough;
 use weir_broker::cluster::administration::Administration;
-use weir_broker::durability::tiering::Tiering;
+use weir_broker::durability::tiering::{Pointers, Tiering, copy_key};
 use weir_broker::partition::{Partition, PartitionKey, PartitionTable};
 
 /// A broker's knowledge of the lost records in the partitions that it leads.
@@ -58,7 +61,9 @@ pub struct Losses {
     partitions: Arc<PartitionTable>,
     tiering: Arc<Tiering>,
     known: Mutex<BTreeMap<PartitionKey, Vec<Loss>>>,
-    jobs: Mutex<jobs::Jobs>,
+    /// The copies that cannot be read whole, by the keys of their logs.
+damaged_copies: Mutex<BTreeSet<PartitionKey>>,
+jobs: Mutex<jobs::Jobs>,
 }
 
 /// The reason why a repair has not ended.
@@ -78,11 +83,30 @@ impl Losses {
         tiering: Arc<Tiering>,
         interval: Duration,
     ) -> Arc<Self> {
-        let losses = Arc::new(Self { node, partitions, tiering, known: Mutex::default(), jobs: Mutex::default() });
+        let losses = Arc::new(Self { node, partitions, tiering, known: Mutex::default(), damaged_copies: Mutex::default(), jobs: Mutex::default() });
         let watched = Arc::downgrade(&losses);
         losses.node.troubles.watch(move || watched.upgrade()?.trouble());
         losses.tiering.runtime().spawn(watch::run(losses.clone(), interval));
         losses
+    }
+
+    /// The logs in the bucket that this broker checks: the tiered ones that it leads, and the copies if it makes the backups.
+    /// There are none while another cluster owns the bucket, and deletes what it does not need.
+    pub(crate) fn logs(&self) -> Pointers {
+        if self.tiering.store.is_superseded() {
+            return Pointers::new();
+        }
+        let mut logs = self.tiering.copies();
+        let partitions = self.partitions.all();
+        let led = partitions.iter().filter(|partition| self.leads(partition));
+        logs.extend(led.filter_map(|partition| Some((partition.key(), partition.tiered_pointer()?))));
+        logs.retain(|_, pointer| !pointer.is_empty());
+        logs
+    }
+
+    /// The partitions that the next backup must copy anew.
+    pub(super) fn take_damaged_copies(&self) -> Vec<PartitionKey> {
+        std::mem::take(&mut *self.damaged_copies.lock()).into_iter().map(copy_key).collect()
     }
 
     /// Whether the metadata name this broker as the leader. A restored partition may not be served yet.

@@ -1,10 +1,12 @@
 //! The objects of a cluster, for a broker or for a restore that has no broker yet.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use ahash::AHashMap;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tokio::time::sleep;
 use weir_broker::durability::tiering::{Tiering, is_lost};
 use weir_broker::partition::PartitionKey;
 use weir_bucket::layout::{Entry, Folder, LayoutError, Manifest, Part, decode_page};
@@ -16,6 +18,9 @@ use crate::backup::head::{Head, HeadName};
 
 /// The most objects whose state is remembered. Beyond that, some are probed more than once.
 const MAX_VERDICTS: usize = 200_000;
+
+/// The bytes that a request counts as at least, because stores charge for requests.
+const MIN_REQUEST_BYTES: u64 = 256 << 10;
 
 /// The way to the objects.
 #[derive(Clone, Copy)]
@@ -35,6 +40,8 @@ pub(crate) struct Objects<'a> {
     /// Whether a probe reads all of its object, and so finds corruption too.
     reads_whole: bool,
     progress: Option<&'a AtomicU64>,
+    /// The most bytes that are read in a second.
+    rate: Option<u64>,
     /// The error of each object that was probed, if it has one.
     verdicts: Mutex<AHashMap<(Folder, ObjectId), Option<BucketError>>>,
 }
@@ -49,7 +56,7 @@ pub(crate) fn unless_lost<T>(outcome: Result<T, BucketError>) -> Result<Result<T
 
 impl<'a> Objects<'a> {
     pub(crate) fn new(access: Access<'a>, cluster_id: &'a str) -> Self {
-        Self { access, cluster_id, reads_whole: false, progress: None, verdicts: Mutex::default() }
+        Self { access, cluster_id, reads_whole: false, progress: None, rate: None, verdicts: Mutex::default() }
     }
 
     /// Has each probe read all of its object.
@@ -60,6 +67,11 @@ impl<'a> Objects<'a> {
     /// Adds the size of all that is read to `progress`.
     pub(crate) fn counting(self, progress: &'a AtomicU64) -> Self {
         Self { progress: Some(progress), ..self }
+    }
+
+    /// Has each read wait for as long as it takes at `rate` bytes per second.
+    pub(crate) fn set_rate(&mut self, rate: u64) {
+        self.rate = Some(rate.max(1));
     }
 
     pub(crate) fn name(&self, folder: Folder, object: ObjectId) -> String {
@@ -77,19 +89,23 @@ impl<'a> Objects<'a> {
             Access::Bucket(bucket) => bucket.get_range(&name, at.range()).await,
             Access::Stores(tiering) => tiering.reads().get_range(&name, at.range()).await,
             Access::Cache(tiering) => tiering.cached(folder, at).await,
-        })
+}).await
     }
 
     async fn get_whole(&self, name: &str) -> Result<Bytes, BucketError> {
         self.counted(match self.access {
             Access::Bucket(bucket) => bucket.get(name).await,
             Access::Stores(tiering) | Access::Cache(tiering) => tiering.reads().get(name).await,
-        })
+}).await
     }
 
-    fn counted(&self, outcome: Result<Bytes, BucketError>) -> Result<Bytes, BucketError> {
-        if let (Some(progress), Ok(bytes)) = (self.progress, &outcome) {
-            progress.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+    async fn counted(&self, outcome: Result<Bytes, BucketError>) -> Result<Bytes, BucketError> {
+        let bytes = outcome.as_ref().map_or(0, |bytes| bytes.len() as u64);
+        if let Some(progress) = self.progress {
+            progress.fetch_add(bytes, Ordering::Relaxed);
+        }
+        if let Some(rate) = self.rate {
+            sleep(Duration::from_secs_f64(bytes.max(MIN_REQUEST_BYTES) as f64 / rate as f64)).await;
         }
         outcome
     }
@@ -164,6 +180,14 @@ impl<'a> Objects<'a> {
     pub(crate) async fn part(&self, part: &Entry) -> Result<Part, BucketError> {
         let bytes = self.get(Folder::Data, part.whole_extent()).await?;
         Part::stored(part, &bytes).map_err(|error| self.in_data(part.at.object, error))
+    }
+
+    /// The batches of a part, or of a bare copy.
+    pub(crate) async fn batches(&self, part: &Entry) -> Result<Bytes, BucketError> {
+        match part.folder() {
+            Folder::Copies => self.get(Folder::Copies, part.at).await,
+            _ => Ok(self.part(part).await?.batches().clone()),
+        }
     }
 
     /// The leader epoch of the last record of a part or a page.

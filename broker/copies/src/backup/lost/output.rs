@@ -55,15 +55,7 @@ impl<'a> Output<'a> {
         self.flush_if_full().await
     }
 
-    /// Stores batches among the copies of the backup with this number.
-    pub(crate) async fn add_copies(&mut self, number: u32, batches: Bytes) -> Result<Extent, BucketError> {
-        let object = ObjectId { sweep: number, random: self.ids.u64(..) };
-        let at = Extent { object, position: 0, length: batches.len() as u32 };
-        self.put(Folder::Copies, object, vec![batches]).await?;
-        Ok(at)
-    }
-
-    /// Makes the manifest of a tiered log small, if a repair has made it long.
+    /// Makes a manifest small, if a repair has made it long.
     pub(crate) fn add_pages(&mut self, manifest: &mut Manifest) {
         if manifest.entries.len() > MAX_UNPAGED_ENTRIES {
             self.as_owner(manifest, DataObject::add_pages);

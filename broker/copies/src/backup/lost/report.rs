@@ -1,7 +1,9 @@
 //! The losses that a leader knows, for its log, for its local retention and for `weir health`.
 
 use weir_broker::partition::Partition;
+use weir_bucket::BucketError;
 use weir_private::lost::Offsets;
+use weir_protocol::ordered::Ordered;
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
@@ -30,6 +32,19 @@ impl Losses {
         } else {
             known.insert(key, losses);
         }
+    }
+
+    /// The number of missing or corrupt objects that the known losses name.
+    pub fn damaged_objects(&self) -> u64 {
+        let known = self.known.lock();
+        let names = known.values().flatten().filter_map(|loss| match &loss.cause {
+            Cause::Batches(error) | Cause::Listing(error) => match error {
+                BucketError::Missing { name } | BucketError::Damaged { name, .. } => Some(name),
+                _ => None,
+            },
+            _ => None,
+        });
+        names.into_set().len() as u64
     }
 
     /// The offsets of a partition that cannot be read now.

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use weir_broker::durability::tiering::on_disk;
 use weir_broker::partition::PartitionKey;
 use weir_bucket::BucketError;
-use weir_bucket::layout::{Aborted, CHUNK_BYTES, Entry, Folder, Part};
+use weir_bucket::layout::{Aborted, CHUNK_BYTES, Entry, Part};
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::records::batches;
 use weir_storage::log::Log;
@@ -21,15 +21,16 @@ use super::objects::unless_lost;
 use super::output::Output;
 use super::sources::Sources;
 use super::survey::{Survey, manifest_of};
-use super::tail;
-use crate::backup::head::{Copied, Saved};
+use super::copy::{aborted_in_tail, overlapping, parts_of_copy};
+use crate::backup::head::Saved;
 
 /// Metadata that have gone back in time may lack this many leader epochs. A restore skips many more.
 const MAX_UNKNOWN_EPOCHS: i32 = 10_000;
 
-/// The lowest leader epoch that the records of a backup's copy can have. So no record from before a restore passes for one.
-pub(crate) fn least_epoch(copy: &Copied) -> LeaderEpoch {
-    LeaderEpoch(copy.last_epoch.get().saturating_sub(MAX_UNKNOWN_EPOCHS))
+/// The loss of a piece of a tiered log's copy. Other objects may have its records, because the former cluster may have uploaded
+/// them after the backup. Its epoch keeps any record from before an earlier restore from passing for one of them.
+pub(crate) fn lost_in_tail(loss: Loss) -> Loss {
+    Loss { entry: None, epoch: LeaderEpoch(loss.epoch.get().saturating_sub(MAX_UNKNOWN_EPOCHS)), ..loss }
 }
 
 /// The search for the lost records of one partition.
@@ -55,15 +56,7 @@ struct Offer {
     entry: Entry,
     /// The end of the records that it may give.
     end: Offset,
-    /// The copy of a backup, by its place in [`Saved::copies`], if it is no part or page.
-    copy: Option<usize>,
-}
-
-/// The copies of one backup.
-struct Tail {
-    saved: Saved,
-    aborted: Vec<Aborted>,
-}
+    }
 
 #[derive(Clone, Copy)]
 enum SearchPlace {
@@ -150,10 +143,10 @@ impl Salvage<'_, '_> {
                     let max_level = if self.may_name(&loss) { 0 } else { u8::MAX };
                     let within = within.start.max(pointer.start.offset)..within.end;
                     let survey =
-                        Survey { objects, probes_after: within.start, within, max_level, reads: &[], expands: true };
+                        Survey { probes_after: within.start, within, max_level, expands: true, ..Survey::of(objects, &pointer) };
                     for piece in survey.run(&pointer, manifest).await?.pieces {
                         if let Piece::Sound(entry) = piece {
-                            offers.push(Offer { entry, end: entry.end, copy: None });
+                            offers.push(Offer { entry, end: entry.end });
                         }
                     }
                 }
@@ -161,10 +154,11 @@ impl Salvage<'_, '_> {
             SearchPlace::Copies(_) if !self.takes_copies => {}
             SearchPlace::Copies(number) => {
                 let saved = self.sources.saved(number, self.key).await?;
+                // Only the copy of a tiered log tells its aborted transactions.
+                let saved = saved.filter(|it| it.copied.as_ref().is_none_or(|copy| copy.is_tail));
                 if let Some(saved) = saved.filter(|it| it.start < within.end && within.start < it.end) {
-                    offers = offers_of(&saved);
-                    let aborted = tail::aborted_across(objects, &saved.copies).await?;
-                    tail = Some(Tail { saved, aborted });
+                    offers = offers_of(&saved, parts_of_copy(objects, &saved).await?);
+                    tail = Some(aborted_in_tail(objects, &saved).await?);
                 }
             }
             // A committed part has a twin only before it was merged, and the backups name that one.
@@ -174,13 +168,13 @@ impl Salvage<'_, '_> {
                 let precedes_branch = matches!(loss.cause, Cause::Gap | Cause::Hole);
                 for entry in self.sources.parts(self.key, within, since_sweep, precedes_branch).await? {
                     let end = self.sources.own_end(self.key, &entry).await?;
-                    offers.extend((entry.start < end).then_some(Offer { entry, end, copy: None }));
+                    offers.extend((entry.start < end).then_some(Offer { entry, end }));
                 }
             }
         }
         let max_epoch = LeaderEpoch(self.leader_epoch.get().saturating_add(MAX_UNKNOWN_EPOCHS));
         offers.retain(|offer| offer.entry.first_epoch <= max_epoch);
-        self.place(loss, offers, tail.as_ref()).await
+        self.place(loss, offers, tail.as_deref()).await
     }
 
     /// Whether the manifest may name an object in which the records of `loss` are found. The sweep deletes nothing that an
@@ -189,18 +183,19 @@ impl Salvage<'_, '_> {
         matches!(loss.cause, Cause::Listing(_)) || (loss.cause == Cause::Gap && self.is_sweep_held)
     }
 
-    async fn place(&mut self, loss: Loss, offers: Vec<Offer>, tail: Option<&Tail>) -> Result<Vec<Piece>, BucketError> {
+    /// `tail` has the aborted transactions if the offers are parts of a backup's copy.
+async fn place(&mut self, loss: Loss, offers: Vec<Offer>, tail: Option<&[Aborted]>) -> Result<Vec<Piece>, BucketError> {
         let entries: Vec<_> = offers.iter().map(|offer| Entry { end: offer.end, ..offer.entry }).collect();
         let mut pieces = Vec::new();
         let mut from = loss.offsets.start;
         let mut epoch = loss.epoch;
         for (number, offsets) in choose(&entries, loss.offsets.clone(), loss.epoch) {
-            let Offer { entry, copy, .. } = offers[number];
+            let entry = offers[number].entry;
             let is_whole = offsets.end == entry.end && (entry.level == 0 || offsets.start == entry.start);
-            let found = if copy.is_none() && is_whole && self.may_name(&loss) {
+            let found = if tail.is_none() && is_whole && self.may_name(&loss) {
                 Some(Entry { start: offsets.start, newest_ms: entry.newest_ms.max(loss.newest_ms), ..entry })
             } else if entry.level == 0 {
-                self.copy(entry, copy.zip(tail), offsets.clone(), loss.newest_ms).await?
+                self.copy(entry, tail, offsets.clone(), loss.newest_ms).await?
             } else {
                 None
             };
@@ -218,21 +213,18 @@ impl Salvage<'_, '_> {
         Ok(pieces)
     }
 
-    /// Stores the batches with `offsets` of a part, or of a backup's copy, as a new part.
+    /// Stores the batches with `offsets` of a part as a new one.
     async fn copy(
         &mut self,
         entry: Entry,
-        copy: Option<(usize, &Tail)>,
+        tail: Option<&[Aborted]>,
         offsets: Range<Offset>,
         time_ms: i64,
     ) -> Result<Option<Entry>, BucketError> {
         let objects = self.sources.objects;
-        let read = match copy {
-            Some((number, Tail { saved, aborted })) => objects.get(Folder::Copies, entry.at).await.map(|bytes| {
-                let aborted = tail::aborted_in(&saved.copies[number], &bytes, aborted);
-                (bytes, aborted)
-            }),
-            None => objects.part(&entry).await.map(|part| (part.batches().clone(), part.aborted().to_vec())),
+        let read = match tail {
+Some(aborted) => objects.batches(&entry).await.map(|bytes| (bytes, overlapping(aborted, &offsets))),
+None => objects.part(&entry).await.map(|part| (part.batches().clone(), part.aborted().to_vec())),
         };
         let Ok((bytes, mut aborted)) = unless_lost(read)? else { return Ok(None) };
         let is_closed = |own: &Aborted| {
@@ -240,7 +232,7 @@ impl Salvage<'_, '_> {
         };
         aborted.retain(|own| !is_closed(own));
         aborted.extend(self.closed);
-        let aborted = tail::overlapping(&aborted, offsets.start, offsets.end);
+        let aborted = overlapping(&aborted, &offsets);
         match Part::new(offsets.start, batches_within(&bytes, &offsets), aborted, time_ms) {
             Ok(part) if part.start < part.end => Ok(Some(self.output.add(self.key, part).await?)),
             _ => Ok(None),
@@ -248,15 +240,14 @@ impl Salvage<'_, '_> {
     }
 }
 
-/// The copies of a backup, up to the first transaction whose outcome they do not tell.
-fn offers_of(saved: &Saved) -> Vec<Offer> {
-    let open = saved.copies.last().into_iter().flat_map(|last| last.open());
-    let stable = open.map(|it| it.first_offset).min().unwrap_or(saved.end);
-    let offers = saved.copies.iter().enumerate().filter(|(_, copy)| copy.start < stable).map(|(number, copy)| {
-        let entry = Entry::placeholder(copy.start..copy.end.min(stable), copy.last_epoch, 0);
-        Offer { entry: Entry { at: copy.at, ..entry }, end: entry.end, copy: Some(number) }
-    });
-    offers.collect()
+/// The `parts` of a backup's copy, up to the first transaction whose outcome it does not tell.
+fn offers_of(saved: &Saved, parts: Vec<Piece>) -> Vec<Offer> {
+    let stable = saved.open().iter().map(|it| it.first_offset).min().unwrap_or(saved.end);
+    let offer = |piece| match piece {
+        Piece::Sound(entry) if entry.start < stable => Some(Offer { entry, end: entry.end.min(stable) }),
+        _ => None,
+    };
+    parts.into_iter().filter_map(offer).collect()
 }
 
 /// The batches that end after the start of `offsets`, and not after their end.

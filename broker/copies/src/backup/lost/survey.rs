@@ -27,6 +27,8 @@ pub(crate) struct Survey<'a> {
     pub(crate) reads: &'a [Range<Offset>],
     /// Whether an opened page is replaced by its entries even if they are sound.
     pub(crate) expands: bool,
+    /// The survey ends once it has this many pieces.
+    pub(crate) max_pieces: usize,
 }
 
 /// The outcome of a survey.
@@ -61,7 +63,17 @@ impl<'a> Survey<'a> {
     /// A survey of what `pointer` covers that opens no page and probes no object.
     pub(crate) fn of(objects: &'a Objects<'a>, pointer: &BucketPointer) -> Self {
         let within = pointer.start.offset..pointer.end.offset;
-        Self { objects, probes_after: within.end, within, max_level: 0, reads: &[], expands: false }
+        Self { objects, probes_after: within.end, within, max_level: 0, reads: &[], expands: false, max_pieces: usize::MAX }
+    }
+
+    /// The same, but it replaces every page by its parts.
+    pub(crate) fn of_parts(self) -> Self {
+        Self { max_level: u8::MAX, expands: true, ..self }
+    }
+
+    /// The same, but it probes the object of every entry that it meets.
+    pub(crate) fn probing(self) -> Self {
+        Self { probes_after: Offset::NONE, ..self }
     }
 
     /// Surveys the outcome of [`manifest_of`].
@@ -91,6 +103,9 @@ impl<'a> Survey<'a> {
     fn visit_all<'b>(&'b self, entries: Vec<Entry>, into: &'b mut Surveyed) -> BoxFuture<'b, Result<(), BucketError>> {
         Box::pin(async move {
             for entry in entries {
+                if into.pieces.len() >= self.max_pieces {
+                    break;
+                }
                 if entry.start.max(self.within.start) >= entry.end.min(self.within.end) {
                     continue;
                 }
@@ -119,7 +134,7 @@ impl<'a> Survey<'a> {
         if !part.is_flagged() && !self.is_suspect(&part).await? {
             return Ok(Piece::Sound(part));
         }
-        Ok(match unless_lost(self.objects.part(&part).await)? {
+        Ok(match unless_lost(self.objects.batches(&part).await)? {
             Ok(_) => Piece::Sound(if part.is_flagged() { part.unflagged() } else { part }),
             Err(error) => Piece::Lost(Loss::of(part, Cause::Batches(error))),
         })
@@ -155,6 +170,6 @@ impl<'a> Survey<'a> {
         if self.reads.iter().any(|offsets| offsets.start < entry.end && entry.start < offsets.end) {
             return Ok(true);
         }
-        Ok(entry.end > self.probes_after && self.objects.probe(Folder::Data, entry.at.object).await?.is_some())
+        Ok(entry.end > self.probes_after && self.objects.probe(entry.folder(), entry.at.object).await?.is_some())
     }
 }

@@ -11,8 +11,9 @@ use super::lineage::Lineage;
 use super::loss::{Piece, losses, named, without};
 use super::objects::Objects;
 use super::output::Output;
-use super::restored::{copy_entry, salvage_copies, survey_copies};
-use super::salvage::{Salvage, least_epoch};
+use super::copy::survey_copy;
+use super::restored::salvage_copy;
+use super::salvage::{Salvage, lost_in_tail};
 use super::sources::Sources;
 use super::survey::{Survey, manifest_of};
 use crate::backup::head::{HeadName, Saved};
@@ -60,7 +61,7 @@ pub(super) async fn verify(objects: &Objects<'_>, name: HeadName) -> Result<Answ
             .run(pieces)
             .await?
         } else {
-            salvage_copies(&mut sources, key, pieces).await?
+            salvage_copy(&mut sources, key, pieces).await?
         };
         let lost = losses(&pieces);
         let start = saved.pointer.map_or(saved.start, |pointer| pointer.start.offset);
@@ -83,17 +84,11 @@ async fn survey(
         pieces = survey.run(pointer, manifest).await?.pieces;
         pieces.extend(gap_of(image, saved, name.cut_ms).map(Piece::Lost));
     }
-    let copies = saved.copies.iter().map(|copy| copy_entry(copy.start.max(saved.start)..copy.end, copy.at)).collect();
-    let mut copies = survey_copies(objects, copies, &[]).await?;
-    if saved.pointer.is_some() {
-        // The former cluster may have uploaded these records after the backup.
-        for (piece, copy) in copies.iter_mut().zip(&saved.copies) {
-            if let Piece::Lost(loss) = piece {
-                loss.entry = None;
-                loss.epoch = loss.epoch.max(least_epoch(copy));
-            }
-        }
-    }
-    pieces.extend(copies);
+    let is_tail = image.topic(saved.topic_id).is_some_and(|topic| image.is_tiered(&topic.name));
+    let copy = survey_copy(objects, saved, |survey, _| survey.of_parts().probing()).await?;
+    pieces.extend(copy.into_iter().map(|piece| match piece {
+        Piece::Lost(loss) if is_tail => Piece::Lost(lost_in_tail(loss)),
+        piece => piece,
+    }));
     Ok(pieces)
 }

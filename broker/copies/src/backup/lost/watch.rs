@@ -1,8 +1,8 @@
-//! The routine by which a leader notices lost objects soon: it compares listings of the bucket with the objects that its
-//! pointers need. In the steady state that takes no other request.
+//! The routine by which a broker notices lost objects soon: it compares listings of the bucket with the objects that its
+//! [logs](Losses::logs) need. For tiered logs in the steady state, that takes no other request.
 //!
 //! A partition is examined if it needs an object that is not listed, if a reader or the scrub has met damage, if it has a
-//! gap, and again and again while it has losses.
+//! gap, and again and again while it has losses. A copy is not repaired: the next backup copies its partition anew.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use ahash::{AHashMap, AHashSet};
 use futures_util::future::{Either, ready};
 use futures_util::stream::{self, StreamExt};
 use tokio::time::sleep;
+use weir_broker::durability::tiering::{Pointers, copy_key};
 use weir_broker::partition::{Partition, PartitionKey};
 use weir_bucket::BucketError;
 use weir_bucket::layout::Folder;
@@ -21,7 +22,7 @@ use weir_protocol::bucket::ObjectId;
 use weir_protocol::ids::Offset;
 
 use super::Losses;
-use super::loss::Loss;
+use super::loss::{Loss, Piece};
 use super::objects::{Access, Objects};
 use super::repair::{Order, ROUTINE_LEVEL};
 use super::survey::{Survey, Surveyed, manifest_of};
@@ -90,7 +91,7 @@ impl Watch {
         let losses = self.losses.clone();
         let mut led = losses.partitions.all();
         led.retain(|it| (it.is_tiered() || it.awaits_bucket()) && losses.leads(it));
-        self.forget_others(&led);
+        self.forget_others(&led, &losses.logs());
         for (key, offsets) in losses.tiering.findings.take_suspects() {
             self.due.entry(key).or_default().extend(offsets);
         }
@@ -100,21 +101,23 @@ impl Watch {
             return Ok(());
         }
         self.examine(&led).await;
-        let tiered = led.iter().filter_map(|partition| Some((partition.clone(), partition.tiered_pointer()?)));
-        let mut tiered: Vec<_> = tiered.filter(|(_, pointer)| !pointer.is_empty()).collect();
+        let mut logs = Vec::from_iter(losses.logs());
         // An object is remembered by the part that is kept longest.
-        tiered.sort_by_key(|(it, _)| std::cmp::Reverse(it.topic().config.load().log.retention_ms.cast_unsigned()));
-        self.walk(&tiered).await?;
+        logs.sort_by_cached_key(|(key, _)| {
+            let partition = [*key, copy_key(*key)].into_iter().find_map(|key| losses.partitions.get(key.0, key.1));
+            std::cmp::Reverse(partition.map(|it| it.topic().config.load().log.retention_ms.cast_unsigned()))
+        });
+        self.walk(&logs).await?;
         let is_wanted = losses.tiering.setting(key!("scrub.bucket.bytes.per.second")) > 0;
-        if is_wanted && !tiered.is_empty() && Instant::now() >= self.list_at {
-            self.compare(&tiered).await?;
+        if is_wanted && !logs.is_empty() && Instant::now() >= self.list_at {
+            self.compare(&logs).await?;
         }
         self.examine(&led).await;
-        Ok(())
-    }
+self.examine_copies().await
+}
 
-    fn forget_others(&mut self, led: &[Arc<Partition>]) {
-        let keys: AHashSet<_> = led.iter().map(|partition| partition.key()).collect();
+    fn forget_others(&mut self, led: &[Arc<Partition>], logs: &Pointers) {
+ let keys: AHashSet<_> = led.iter().map(|partition| partition.key()).chain(logs.keys().copied()).collect();
         self.walked.retain(|key, _| keys.contains(key));
         self.retries.retain(|key, _| keys.contains(key));
         self.due.retain(|key, _| keys.contains(key));
@@ -127,19 +130,22 @@ impl Watch {
     }
 
     /// Notes the objects that the pointers have come to need.
-    async fn walk(&mut self, tiered: &[(Arc<Partition>, BucketPointer)]) -> Result<(), BucketError> {
+    async fn walk(&mut self, logs: &[(PartitionKey, BucketPointer)]) -> Result<(), BucketError> {
         let is_due = Instant::now() >= self.walk_at;
         let losses = self.losses.clone();
         let objects = Objects::new(Access::Cache(&losses.tiering), losses.node.controller.cluster_id());
         let mut walks = Vec::new();
-        for (partition, pointer) in tiered {
-            let walked = self.walked.get(&partition.key());
+        for (key, pointer) in logs {
+            let walked = self.walked.get(key);
             let from = match walked {
                 Some(walked) if !is_due || walked.manifest == pointer.end.manifest => continue,
-                Some(walked) if walked.offset < pointer.end.offset => walked.offset.max(pointer.start.offset),
+                // The sizes tell whether a log has been copied anew.
+                Some(walked) if walked.offset < pointer.end.offset && pointer.start.bytes < walked.bytes => {
+                    walked.offset.max(pointer.start.offset)
+                }
                 _ => pointer.start.offset,
             };
-            walks.push((partition.key(), *pointer, from, walked.and_then(|walked| walked.manifest)));
+            walks.push((*key, *pointer, from, walked.and_then(|walked| walked.manifest)));
         }
         let walks = stream::iter(walks).map(|(key, pointer, from, walked)| {
             match losses.tiering.findings.take_new_parts(key, walked, pointer.end.manifest) {
@@ -170,20 +176,19 @@ impl Watch {
     }
 
     /// Lists the manifests and the data objects, and finds the partitions that need another.
-    async fn compare(&mut self, tiered: &[(Arc<Partition>, BucketPointer)]) -> Result<(), BucketError> {
+    async fn compare(&mut self, logs: &[(PartitionKey, BucketPointer)]) -> Result<(), BucketError> {
         let losses = self.losses.clone();
         let manifests = losses.tiering.reads().list(Folder::Manifests).await?;
         let data = losses.tiering.reads().list(Folder::Data).await?;
         let intervals = ((manifests.len() + data.len()) / OBJECTS_PER_INTERVAL).max(1);
         self.list_at = Instant::now() + self.interval * intervals as u32;
 
-        for (partition, pointer) in tiered {
+        for (key, pointer) in logs {
             let is_listed = pointer.end.manifest.is_none_or(|at| manifests.binary_search(&at.object).is_ok());
-            if !is_listed && !self.retries.contains_key(&partition.key()) {
-                self.due.entry(partition.key()).or_default();
+            if !is_listed && !self.retries.contains_key(key) { self.due.entry(*key).or_default();
             }
         }
-        let starts: AHashMap<_, _> = tiered.iter().map(|(it, pointer)| (it.key(), pointer.start.offset)).collect();
+        let starts: AHashMap<_, _> = logs.iter().map(|(key, pointer)| (*key, pointer.start.offset)).collect();
         let mut gone = AHashSet::new();
         let mut suspects = AHashMap::<_, Vec<_>>::new();
         self.needed.retain(|object, (key, end)| {
@@ -201,14 +206,14 @@ impl Watch {
         // of other partitions too.
         let objects = Objects::new(Access::Cache(&losses.tiering), losses.node.controller.cluster_id());
         let mut is_lost = false;
-        for (partition, pointer) in tiered {
-            if suspects.contains_key(&partition.key()) {
-                is_lost |= self.needs(&objects, partition.key(), *pointer, &gone).await?;
+        for (key, pointer) in logs {
+            if suspects.contains_key(key) {
+                is_lost |= self.needs(&objects, *key, *pointer, &gone).await?;
             }
         }
-        for (partition, pointer) in tiered {
-            if is_lost && !suspects.contains_key(&partition.key()) {
-                self.needs(&objects, partition.key(), *pointer, &gone).await?;
+        for (key, pointer) in logs {
+            if is_lost && !suspects.contains_key(key) {
+                self.needs(&objects, *key, *pointer, &gone).await?;
             }
         }
         Ok(())
@@ -233,6 +238,24 @@ impl Watch {
             }
         }
         Ok(needs)
+    }
+
+    async fn examine_copies(&mut self) -> Result<(), BucketError> {
+        let losses = self.losses.clone();
+        let objects = losses.objects();
+        for key in Vec::from_iter(self.due.keys().copied()) {
+            let Some(pointer) = losses.tiering.copy(key) else { continue };
+            let manifest = manifest_of(&objects, key, &pointer).await?;
+            let survey = Survey { reads: &self.due[&key], ..Survey::of(&objects, &pointer) };
+            let pieces = survey.run(&pointer, manifest).await?.pieces;
+            if let Some(loss) = pieces.iter().find_map(Piece::loss) {
+                tracing::warn!(cause = %loss.cause, "the backups' copy of a log is damaged: the next backup copies it again");
+                losses.damaged_copies.lock().insert(key);
+                losses.tiering.forget_damage();
+            }
+            self.due.remove(&key);
+        }
+        Ok(())
     }
 
     async fn examine(&mut self, led: &[Arc<Partition>]) {
@@ -296,7 +319,7 @@ impl Watch {
 }
 
 /// The offset whose part tells whether a loss lasts.
-fn last_offset(loss: &Loss) -> Range<Offset> {
+pub(super) fn last_offset(loss: &Loss) -> Range<Offset> {
     loss.offsets.end + -1..loss.offsets.end
 }
 

@@ -4,6 +4,9 @@
 //! quorum find a head that they do not know, and a broker whose bucket is not the shared one misses a head that they know. Each
 //! then writes and deletes nothing, until the cause is gone or an operator runs `weir backup reclaim`.
 //!
+//! A cluster that has started from a copy of a disk does the same even if it knows the newest head, because the original may
+//! only be stopped.
+//!
 //! Only the driver writes a marker, and a backup needs every broker to have found it. A broker drops no segment before it has
 //! read a head.
 //!
@@ -17,10 +20,12 @@ mod reclaim;
 mod troubles;
 mod verdict;
 
+use std::fs;
+use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use weir_broker::durability::tiering::Standing;
+use weir_broker::durability::tiering::{Standing, on_disk};
 use weir_controller::decide::{BackupsRequest, Lineage};
 use weir_controller::image::{BUCKET_VERSION_FEATURE, MetadataImage, StepBack};
 use weir_protocol::clock::now_ms;
@@ -76,12 +81,6 @@ impl Backups {
         }
         ownership.lacking_since = None;
         self.node.troubles.clear(TROUBLE);
-        if look.heads.last().is_some_and(|newest| self.may_be_a_clone(*newest)) {
-            store.set_standing(Standing::Unconfirmed);
-            return Err("after a start from a copy of its disk, it waits to see whether the original still makes \
-                 backups"
-                .to_owned());
-        }
         let generation = look.lineage.generation;
         if let Some(newest) = look.heads.last().filter(|newest| newest.generation == generation) {
             self.node.newest_backup_ms.fetch_max(newest.cut_ms, Ordering::Relaxed);
@@ -130,6 +129,12 @@ impl Backups {
                 ownership.accepted = Some(newest);
             }
         }
+        if let Some(&newest) = heads.last()
+            && matches!(verdict, BucketRelation::Own | BucketRelation::Unmarked)
+            && self.may_be_a_clone(newest).await
+        {
+            verdict = BucketRelation::CopiedDisk;
+        }
         Ok(Look { heads, lineage, found, verdict })
     }
 
@@ -168,7 +173,7 @@ impl Backups {
         let store = &self.tiering.store;
         let trouble = troubles::of(look.verdict, look.found, self.cluster_id());
         let is_foreign =
-            matches!(look.verdict, BucketRelation::Occupied | BucketRelation::TakenOver | BucketRelation::Diverged);
+            matches!(look.verdict, BucketRelation::Occupied | BucketRelation::TakenOver | BucketRelation::Diverged | BucketRelation::CopiedDisk);
         let is_news = !store.is_superseded();
         store.set_standing(if is_foreign { Standing::Foreign } else { Standing::Unconfirmed });
         ownership.proved = 0;
@@ -187,14 +192,22 @@ impl Backups {
         trouble.what
     }
 
-    /// Whether the cluster has started from a copy of a disk so soon after the backup `newest` that the original may still run.
-    fn may_be_a_clone(&self, newest: HeadName) -> bool {
-        self.node.image().last_deletion_hold().is_some_and(|hold| {
-            hold.cause == StepBack::CopiedDisk
-                && newest.cut_ms < hold.since_ms
-                && now_ms() < newest.cut_ms.saturating_add(generation::silence_ms(self.interval))
-        })
+    /// Whether the cluster has started from a copy of a disk since the backup `newest`, and shares the bucket of the original.
+    /// It does not if that is a directory which was copied too.
+    async fn may_be_a_clone(&self, newest: HeadName) -> bool {
+        let hold = self.node.image().last_deletion_hold();
+        if !hold.is_some_and(|hold| hold.cause == StepBack::CopiedDisk && newest.cut_ms < hold.since_ms) {
+            return false;
+        }
+        let Some(directory) = &self.directory else { return true };
+        let head = directory.join(newest.path(self.cluster_id()));
+        on_disk(move || is_copy(&head)).await != Some(true)
     }
+}
+
+/// Whether a file was created after its last change, as by `cp -a`, `rsync -a` or `tar`.
+fn is_copy(file: &Path) -> bool {
+    fs::metadata(file).and_then(|it| Ok(it.created()? > it.modified()?)).unwrap_or(false)
 }
 
 /// Whether a head is later than metadata that have announced no backup. None is announced at level 1 of the bucket's feature.

@@ -11,7 +11,7 @@ use weir_private::backups::Reclaimed;
 use weir_protocol::ids::Offset;
 
 use super::{BucketRelation, Look, troubles};
-use crate::backup::head::{Copied, Head, HeadName};
+use crate::backup::head::{Head, HeadName, LogCopy};
 use crate::backup::lost::lineage::RESTORE_SWEEP_MARGIN;
 use crate::backup::{Backups, generation};
 
@@ -30,7 +30,7 @@ impl Backups {
         match look.verdict {
             BucketRelation::Own | BucketRelation::Unmarked => return Ok(None),
             BucketRelation::Occupied => return Err(format!("{}: {}", trouble.what, trouble.next)),
-            BucketRelation::Empty | BucketRelation::Behind | BucketRelation::TakenOver | BucketRelation::Diverged => {}
+            _ => {}
         }
         let newest = look.heads.last().copied();
         let foreign = newest.filter(|head| !look.lineage.backups.knows((*head).into()));
@@ -82,17 +82,17 @@ impl Backups {
         let image = self.node.image();
         let common: AHashMap<_, _> = common.iter().flat_map(|it| &it.partitions).map(|it| (it.key(), it.end)).collect();
         let mut ahead = Vec::new();
-        for saved in foreign.partitions.iter().filter(|saved| saved.pointer.is_some() || !saved.copies.is_empty()) {
+        for saved in foreign.partitions.iter().filter(|saved| saved.pointer.is_some() || saved.copy().is_some()) {
             let Some(topic) = foreign.image.topic(saved.topic_id) else { continue };
             let pointer = image.bucket().pointer(saved.topic_id, saved.partition);
             let replica = self.transactions.partitions.get(saved.topic_id, saved.partition);
             let end_on_disk = replica.as_ref().and_then(|replica| Some(replica.opened_log()?.log_end_offset()));
             let ends_later = pointer.map(|it| it.end.offset).max(end_on_disk) < Some(saved.end);
             let has_gone_on = common.get(&saved.key()).copied().unwrap_or(Offset(0)) < saved.end;
-            let has_same_end = async || match saved.copies.last() {
-                Some(&Copied { end, last_crc: Some(crc), .. }) => {
+            let has_same_end = async || match saved.copy() {
+ Some(LogCopy { pointer, last_crc: Some(crc), .. }) => {
                     let replica = replica.clone();
-                    on_disk(move || replica?.batch_crc(end + -1)).await.flatten() == Some(crc)
+                    on_disk(move || replica?.batch_crc(pointer.end.offset + -1)).await.flatten() == Some(crc)
                 }
                 last => last.is_none() && saved.pointer.map(|it| it.end) == pointer.map(|it| it.end),
             };

@@ -32,6 +32,12 @@ pub(in crate::backup) fn of(verdict: BucketRelation, found: Found, cluster_id: &
              the backup has, which can then be copied in. A start with --restore on new, empty directories gives only the \
              backup: it lacks the topics without a copy and all later writes, so keep the old directories",
         ),
+        BucketRelation::CopiedDisk => (
+            "This cluster has started from a copy of a disk, and the bucket may still be the original's".to_owned(),
+            "Its writes exist only here.",
+            "if this cluster replaces the original, run `weir backup reclaim`. If it is a clone, remove its bucket.url, or \
+             use `weir serve --restore --read-only` instead",
+        ),
         BucketRelation::Own | BucketRelation::Unmarked | BucketRelation::Empty | BucketRelation::Behind => (
             format!("At this broker the bucket lacks the objects of this cluster (its newest backup there: {newest})"),
             "This broker keeps all its segments, and may be unable to read records that have left the disks.",

@@ -37,6 +37,8 @@ pub(in crate::backup) enum BucketRelation {
     /// Its newest backup is of this generation, and these metadata do not know it: they have gone back in time, or a copy of the
     /// cluster runs too.
     Diverged,
+    /// The cluster has started from a copy of a disk since the newest backup. The original may only be stopped.
+    CopiedDisk,
 }
 
 /// Judges a listing. `seen` is [`weir_controller::record::BackupsRecord::seen`] from before the listing, and `lineage` is from

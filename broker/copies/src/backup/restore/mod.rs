@@ -36,6 +36,7 @@ use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_quorum::{Controller, SubmitError};
 
+use super::room::NoRoom;
 use super::{generation, time};
 use source::{BackedUpCluster, Backup};
 
@@ -129,6 +130,11 @@ pub(super) enum RestoreError {
          all nodes on empty directories with --restore --read-only"
     )]
     WritingCluster,
+    #[error(
+        "cannot restore: as one of {brokers} broker(s), this one {source}. Give it larger disks, or start more brokers with \
+         --restore-brokers"
+    )]
+    NoRoom { brokers: usize, source: NoRoom },
     #[error("cannot restore: {path} cannot be written: {source}")]
     Overlay { path: PathBuf, source: io::Error },
     #[error("cannot restore: {0}")]

@@ -2,8 +2,8 @@
 //!
 //! | partition | its pointer |
 //! |---|---|
-//! | tiered | the one of the cut, moved past its copies, which are written as ordinary parts |
-//! | any other with copies | names the copies themselves; each replica downloads them |
+//! | tiered | the one of the cut, moved past its copy, whose parts are written again with their aborted transactions |
+//! | any other with a copy | names the parts of the copy; each replica downloads them |
 //! | any other | covers nothing, so that the log starts at its former end |
 //!
 //! A missing or corrupt object costs only its own offsets ([`crate::backup::lost`]). Those at the end of a
@@ -17,7 +17,7 @@ use ahash::AHashMap;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, StreamExt};
 use weir_broker::partition::PartitionKey;
-use weir_bucket::layout::{Aborted, Entry, Folder, Manifest, Part};
+use weir_bucket::layout::{Aborted, Entry, Manifest, Part};
 use weir_bucket::{Bucket, BucketError};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{BucketPointer, BucketPointerRecord, BucketStateRecord};
@@ -33,13 +33,13 @@ use crate::backup::lost::loss::{Cause, Loss, Piece, in_words, losses, named, wit
 use crate::backup::lost::objects::{Access, Objects, unless_lost};
 use crate::backup::lost::output::{Output, covering, pointer_to};
 use crate::backup::lost::producers::producers_at_end;
-use crate::backup::lost::restored::{abort_marker, copy_entry, salvage_copies, survey_copies};
-use crate::backup::lost::salvage::{Salvage, batches_within, least_epoch};
+use crate::backup::lost::restored::{abort_marker, salvage_copy};
+use crate::backup::lost::salvage::{Salvage, batches_within, lost_in_tail};
 use crate::backup::lost::sources::Sources;
 use crate::backup::lost::survey::{Survey, Surveyed, manifest_of};
-use crate::backup::lost::tail;
+use crate::backup::lost::copy::{aborted_in_tail, overlapping, parts_of_copy, survey_copy};
 
-/// The most requests at a time. None reads more than a copy.
+/// The most requests at a time. None reads more than a part of a copy.
 const PARALLEL_READS: usize = 32;
 
 /// The objects of this many last entries of a manifest are probed. The leader checks the others once it runs.
@@ -153,7 +153,13 @@ struct Rebuilt {
     lost: Vec<Loss>,
 }
 
-/// The markers that end the transactions which are open after a partition's copies.
+/// The copy of a tiered log.
+struct Tail {
+    parts: Vec<Piece>,
+    aborted: Vec<Aborted>,
+}
+
+/// The markers that end the transactions which are open after a partition's copy.
 #[derive(Default)]
 struct Closing {
     markers: Bytes,
@@ -177,21 +183,19 @@ impl<'a> Writer<'a> {
         let objects = self.objects;
         let surveys: Vec<_> = partitions.iter().map(|saved| survey(objects, saved)).collect();
         let surveys: Vec<_> = stream::iter(surveys).buffered(PARALLEL_READS).collect().await;
-        let copies = partitions.iter().flat_map(|saved| &saved.copies);
-        let copies: Vec<_> = copies.map(|copy| objects.get(Folder::Copies, copy.at)).collect();
-        let mut copies = stream::iter(copies).buffered(PARALLEL_READS);
+        let surveys = surveys.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let reads = surveys.iter().flat_map(|(_, tail)| &tail.parts).map(|piece| read(objects, piece.clone()));
+        let mut reads = stream::iter(reads.collect::<Vec<_>>()).buffered(PARALLEL_READS);
 
         let mut pointers = Vec::new();
         let mut rebuilt = Vec::new();
-        for (saved, surveyed) in partitions.iter().zip(surveys) {
-            let (surveyed, mut aborted) = surveyed?;
+        for (saved, (surveyed, Tail { parts, mut aborted })) in partitions.iter().zip(surveys) {
             let before = saved.pointer.unwrap_or_else(|| covering(saved.start, saved.start, None));
             let gap = self.image.map_or_else(
-                || gap(saved, self.name.cut_ms).filter(|_| !saved.copies.is_empty()),
-                |image| gap_of(image, saved, self.name.cut_ms),
+                || gap(saved, self.name.cut_ms).filter(|_| !parts.is_empty()), |image| gap_of(image, saved, self.name.cut_ms),
             );
             let is_sound = !surveyed.is_changed && gap.is_none() && losses(&surveyed.pieces).is_empty();
-            if is_sound && saved.copies.is_empty() && (before.end.offset >= saved.end || before.is_empty()) {
+            if is_sound && parts.is_empty() && (before.end.offset >= saved.end || before.is_empty()) {
                 let is_whole = before.end.offset >= saved.end;
                 pointers.push((saved.key(), if is_whole { before } else { covering(saved.end, saved.end, None) }));
                 continue;
@@ -204,26 +208,24 @@ impl<'a> Writer<'a> {
                 self.add_hole(&mut log, end..saved.start).await?;
                 end = saved.start;
             }
-            for copy in &saved.copies {
-                let offsets = end..copy.end;
-                match unless_lost(copies.next().await.expect("a read for each copy"))? {
-                    Ok(batches) => {
-                        let aborted = tail::aborted_in(copy, &batches, &aborted);
-                        self.add_part(&mut log, batches_within(&batches, &offsets), offsets, aborted).await?;
-                    }
-                    Err(error) => {
-                        let cause = Cause::Batches(error);
-                        let epoch = log.epoch.max(least_epoch(copy));
-                        let loss = Loss { offsets, cause, entry: None, epoch, newest_ms: self.name.cut_ms };
+            for piece in &parts {
+                let offsets = end..piece.end();
+                match reads.next().await.expect("a read for each part")? {
+                    Ok(batches) => self.add_part(&mut log, batches_within(&batches, &offsets), offsets, &aborted).await?,
+                    Err(loss) => {
+                        let epoch = log.epoch.max(loss.epoch);
+                        let loss = lost_in_tail(loss);
+                        let loss = Loss { offsets, epoch: log.epoch.max(loss.epoch), newest_ms: self.name.cut_ms, ..loss };
                         self.add_lost(&mut log, saved, vec![Piece::Lost(loss)], &closing.closed).await?;
-                        log.epoch = copy.last_epoch;
+                        log.epoch = log.epoch.max(epoch);
                     }
                 }
-                end = copy.end;
+                end = piece.end();
             }
+            log.epoch = saved.copy().map_or(log.epoch, |copy| copy.pointer.end.epoch);
             if let Some(last) = closing.closed.last() {
-                self.add_part(&mut log, closing.markers, end..last.last_offset + 1, closing.closed.clone()).await?;
-            } else if saved.copies.is_empty() && end < saved.end {
+                self.add_part(&mut log, closing.markers, end..last.last_offset + 1, &closing.closed).await?;
+            } else if parts.is_empty() && end < saved.end {
                 self.add_hole(&mut log, end..saved.end).await?;
             }
             self.tell(saved, before.start.offset, &log.found, &log.lost);
@@ -268,7 +270,7 @@ impl<'a> Writer<'a> {
         log.found.extend(losses(&pieces));
         let is_end_lost = pieces.last().is_some_and(|last| last.loss().is_some());
         let partition = self.image.and_then(|image| image.partition(key.0, key.1));
-        let last_epoch = saved.copies.last().map(|last| last.last_epoch).max(saved.pointer.map(|it| it.end.epoch));
+        let last_epoch = saved.copy().map(|copy| copy.pointer.end.epoch).max(saved.pointer.map(|it| it.end.epoch));
         let leader_epoch = partition.map(|it| it.leader_epoch).or(last_epoch).unwrap_or(LeaderEpoch::NONE);
         let mut salvage = Salvage {
             sources: &mut self.sources,
@@ -317,15 +319,15 @@ impl<'a> Writer<'a> {
         log: &mut Rebuilt,
         batches: Bytes,
         offsets: Range<Offset>,
-        aborted: Vec<Aborted>,
-    ) -> Result<(), BucketError> {
-        let before = &log.manifest.producers;
+        aborted: &[Aborted],
+) -> Result<(), BucketError> {
+ let before = &log.manifest.producers;
         let before =
             if before.is_empty() { Vec::new() } else { decode_snapshot(before).map_err(|it| self.damaged(it))? };
         let first_own_epoch = self.first_own_epoch(log.manifest.topic_id);
         log.manifest.producers =
             producers_after(before, &batches, first_own_epoch, |_| true).map_err(|error| self.damaged(error))?;
-        let aborted = tail::overlapping(&aborted, offsets.start, offsets.end);
+        let aborted = overlapping(aborted, &offsets);
         let part = Part::new(offsets.start, batches, aborted, self.name.cut_ms).map_err(|error| self.damaged(error))?;
         if offsets.is_empty() || part.end != offsets.end {
             return Err(self.damaged("a copy does not continue its log"));
@@ -336,25 +338,30 @@ impl<'a> Writer<'a> {
 
     /// The pointers of partitions that are not tiered.
     async fn downloaded(&mut self, partitions: &[&Saved]) -> Pointers {
-        let (copied, empty): (Vec<&Saved>, Vec<&Saved>) = partitions.iter().partition(|saved| !saved.copies.is_empty());
+        let (copied, empty): (Vec<&Saved>, Vec<&Saved>) = partitions.iter().partition(|saved| saved.copy().is_some());
         let mut pointers: Vec<_> = empty.iter().map(|it| (it.key(), covering(it.end, it.end, None))).collect();
+        let objects = self.objects;
+        let surveys: Vec<_> = copied.iter().map(|saved| survey_copy(objects, saved, probing_the_last)).collect();
+        let surveys: Vec<_> = stream::iter(surveys).buffered(PARALLEL_READS).collect().await;
         let mut manifests = Vec::new();
-        for saved in &copied {
-            let copies = saved.copies.iter().map(|copy| copy_entry(copy.start..copy.end, copy.at)).collect();
-            let pieces = survey_copies(self.objects, copies, &[]).await?;
-            let found = losses(&pieces);
-            let pieces = salvage_copies(&mut self.sources, saved.key(), pieces).await?;
-            self.tell(saved, saved.start, &found, &losses(&pieces));
-            // A lost copy keeps its entry, so the partition waits until the object is back or its offsets are skipped.
-            let mut entries: Vec<Entry> = pieces.iter().map(Piece::to_entry).collect();
-            let Closing { markers, closed } = self.closing(saved);
-            if let Some((start, last)) = entries.last().map(|last| last.end).zip(closed.last()) {
-                let at = self.output.add_copies(self.name.number, markers).await?;
-                entries.push(copy_entry(start..last.last_offset + 1, at));
+        for (saved, pieces) in copied.iter().zip(surveys) {
+            let mut pieces = pieces?;
+            if pieces.iter().any(|piece| piece.loss().is_some()) {
+                pieces = survey_copy(objects, saved, |survey, _| survey.of_parts().probing()).await?;
+                let found = losses(&pieces);
+                pieces = salvage_copy(&mut self.sources, saved.key(), pieces).await?;
+                self.tell(saved, saved.start, &found, &losses(&pieces));
             }
-            // A backup does not tell when its records arrived, but they had by its cut.
-            entries.iter_mut().for_each(|entry| entry.newest_ms = self.name.cut_ms);
-            manifests.push(Manifest { entries, ..Manifest::new(saved.topic_id, saved.partition) });
+            // A lost part keeps its entry, so the partition waits until the object is back or its offsets are skipped.
+            let mut entries: Vec<Entry> = pieces.iter().map(Piece::to_entry).collect();
+            let markers = self.closing(saved).markers;
+            if let Some(last) = entries.last().filter(|_| !markers.is_empty()) {
+                let part = Part::new(last.end, markers, Vec::new(), self.name.cut_ms).map_err(|it| self.damaged(it))?;
+                entries.push(self.output.add(saved.key(), part).await?);
+            }
+            let mut manifest = Manifest { entries, ..Manifest::new(saved.topic_id, saved.partition) };
+            self.output.add_pages(&mut manifest);
+            manifests.push(manifest);
         }
         let places = self.output.finish(manifests.iter().map(Manifest::encode).collect()).await?;
         for ((saved, manifest), at) in copied.iter().zip(manifests).zip(places) {
@@ -368,12 +375,13 @@ impl<'a> Writer<'a> {
         // The link of a copy fetches the source's own markers.
         let origin = self.image.and_then(|image| image.links().of_topic(saved.topic_id));
         let is_copy = origin.is_some_and(|origin| !origin.is_promoted());
-        let Some(last) = saved.copies.last().filter(|_| !is_copy) else { return Closing::default() };
+        let Some(copy) = saved.copy().filter(|_| !is_copy) else { return Closing::default() };
+let end = copy.pointer.end;
         let mut markers = BytesMut::new();
         let mut closed = Vec::new();
-        for (open, offset) in last.open().zip(last.end.get()..) {
+        for (open, offset) in copy.open().zip(end.offset.get()..) {
             let last_offset = Offset(offset);
-            markers.extend_from_slice(&abort_marker(&open, last_offset, last.last_epoch, self.name.cut_ms));
+            markers.extend_from_slice(&abort_marker(&open, last_offset, end.epoch, self.name.cut_ms));
             closed.push(Aborted { producer_id: open.producer_id, first_offset: open.first_offset, last_offset });
         }
         Closing { markers: markers.freeze(), closed }
@@ -406,15 +414,32 @@ impl Rebuilt {
     }
 }
 
-/// Checks the newest objects of a tiered partition, and finds the aborted transactions that span its copies.
-async fn survey(objects: &Objects<'_>, saved: &Saved) -> Result<(Surveyed, Vec<Aborted>), BucketError> {
-    let aborted = tail::aborted_across(objects, &saved.copies).await?;
-    let Some(pointer) = &saved.pointer else { return Ok((Surveyed::default(), aborted)) };
+/// Checks the newest objects of a tiered partition, and lists its copy.
+async fn survey(objects: &Objects<'_>, saved: &Saved) -> Result<(Surveyed, Tail), BucketError> {
+    let tail = Tail { parts: parts_of_copy(objects, saved).await?, aborted: aborted_in_tail(objects, saved).await? };
+    let Some(pointer) = &saved.pointer else { return Ok((Surveyed::default(), tail)) };
     let manifest = manifest_of(objects, saved.key(), pointer).await?;
-    let entries = manifest.as_ref().map_or(&[][..], |manifest| &manifest.entries[..]);
-    let probes_after = entries.iter().rev().nth(PROBED_ENTRIES).map_or(Offset::NONE, |entry| entry.end);
-    let last = entries.last().filter(|last| last.level == 0 && last.at.length <= MAX_READ_PART_BYTES);
+    let last = manifest.as_ref().ok().and_then(|manifest| manifest.entries.last());
+    let last = last.filter(|last| last.level == 0 && last.at.length <= MAX_READ_PART_BYTES);
     let reads = Vec::from_iter(last.map(|last| last.start..last.end));
-    let survey = Survey { probes_after, reads: &reads, ..Survey::of(objects, pointer) };
-    Ok((survey.run(pointer, manifest).await?, aborted))
+    let mut survey = Survey { reads: &reads, ..Survey::of(objects, pointer) };
+    if let Ok(manifest) = &manifest {
+        survey = probing_the_last(survey, manifest);
+    }
+    Ok((survey.run(pointer, manifest).await?, tail))
+}
+
+fn probing_the_last<'a>(survey: Survey<'a>, manifest: &Manifest) -> Survey<'a> {
+    let probes_after = manifest.entries.iter().rev().nth(PROBED_ENTRIES).map_or(Offset::NONE, |entry| entry.end);
+    Survey { probes_after, ..survey }
+}
+
+/// The batches of a part, or their loss.
+async fn read(objects: &Objects<'_>, piece: Piece) -> Result<Result<Bytes, Loss>, BucketError> {
+    match piece {
+        Piece::Sound(part) => {
+            Ok(unless_lost(objects.batches(&part).await)?.map_err(|error| Loss::of(part, Cause::Batches(error))))
+        }
+        Piece::Lost(loss) => Ok(Err(loss)),
+    }
 }

@@ -1,6 +1,7 @@
 //! The bucket as a restore reads it: the cluster in it, its generations and its backups.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,17 +10,17 @@ use weir_broker::cluster::features::FEATURES;
 use weir_broker::process::StartError;
 use weir_bucket::{Bucket, BucketError};
 use weir_config::{BrokerConfig, Settings};
-use weir_controller::image::MetadataImage;
+use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::BucketStateRecord;
 use weir_protocol::clock::now_ms;
 use weir_quorum::CLUSTER_METADATA_FOLDER;
 use weir_storage::identity::{Owner, inspect};
-use weir_storage::manager::has_partitions;
+use weir_storage::manager::{has_partitions, usable_bytes};
 
 use super::pointers::with_pointers;
 use super::{RestoreError, runtime};
 use crate::backup::head::{Head, HeadName};
-use crate::backup::{generation, inherited, time};
+use crate::backup::{generation, inherited, room, time};
 
 /// Interval of the look for a new backup of a cluster that may still run.
 const LIVENESS_INTERVAL: Duration = Duration::from_millis(250);
@@ -79,9 +80,29 @@ pub fn choose_cluster(config: &mut BrokerConfig) -> Result<(), StartError> {
     let mut source = BackedUpCluster::new(config, bucket, id.as_str().into());
     // This node may replace one of a cluster that was restored long ago. Otherwise the active controller checks the time.
     source.at_ms.take_if(|_| config.quorum.is_some());
-    runtime.block_on(source.check_readable())?;
+    if let Some(head) = runtime.block_on(source.check_readable())? {
+        check_room(config, &head)?;
+    }
     config.cluster_id = Some(id);
     Ok(())
+}
+
+/// Fails if this broker's share of the records that replicas download does not fit its disks.
+fn check_room(config: &BrokerConfig, head: &Head) -> Result<(), RestoreError> {
+    if config.roles.is_controller_only() {
+        return Ok(());
+    }
+    let former = head.image.brokers().filter(|broker| broker.is_active()).count();
+    let brokers = config.restore.and_then(|options| options.brokers).unwrap_or(former).max(1);
+    let brokers = if config.quorum.is_some() { brokers } else { 1 };
+    let replica_bytes = |topic: &Arc<Topic>| {
+        head.download_bytes(topic.id).iter().sum::<u64>() * topic.replication_factor().min(brokers) as u64
+    };
+    let share = head.image.topics().map(replica_bytes).sum::<u64>() / brokers as u64;
+    // The directories do not exist yet.
+    let free_bytes = |dir: &PathBuf| std::path::absolute(dir).ok()?.ancestors().find_map(|it| usable_bytes(it).ok());
+    let Some(free_bytes) = config.log_dirs.iter().map(free_bytes).sum::<Option<u64>>() else { return Ok(()) };
+    room::check(&[share], &[free_bytes]).map_err(|source| RestoreError::NoRoom { brokers, source })
 }
 
 fn open(config: &BrokerConfig) -> Result<Bucket, StartError> {
@@ -259,16 +280,16 @@ impl BackedUpCluster {
         Ok(Backup { cut_ms: name.cut_ms, image: Arc::new(image) })
     }
 
-    /// Fails for a wrong key, for a backup of a newer release, and if every head is damaged.
-    pub(super) async fn check_readable(&self) -> Result<(), RestoreError> {
+    /// The head that a restore would take. Fails for a wrong key, for a backup of a newer release, and if every head is damaged.
+ pub(super) async fn check_readable(&self) -> Result<Option<Head>, RestoreError> {
         let mut failure = None;
         for name in candidates(self.heads().await?, self.at_ms)? {
             match self.read(name).await {
                 Err(error) if is_damage(&error) => drop(failure.get_or_insert(error)),
-                outcome => return outcome.map(drop),
-            }
-        }
-        failure.map_or(Ok(()), Err)
+                outcome => return outcome.map(Some),
+}
+}
+ failure.map_or(Ok(None), Err)
     }
 
     async fn heads(&self) -> Result<Vec<HeadName>, BucketError> {

@@ -10,10 +10,10 @@ use weir_client::one_thread_runtime;
 use weir_controller::image::BucketImage;
 use weir_controller::record::BucketPointer;
 use weir_protocol::bucket::{Extent, ObjectId};
-use weir_protocol::ids::{Offset, TopicId};
+use weir_protocol::ids::Offset;
 
 use super::Records;
-use super::cluster::is_tiered;
+
 use crate::backup::head::{Head, HeadName, Saved};
 use crate::backup::lost::salvage::batches_within;
 
@@ -59,8 +59,7 @@ impl MemoryBucket {
 
     pub(super) fn reached_by(&self, image: &BucketImage) -> BTreeSet<String> {
         let mut reader = self.reader();
-        for ((topic_id, _), pointer) in image.pointers() {
-            reader.pointed(topic_id, pointer);
+        for (_, pointer) in image.pointers() { reader.pointed(pointer);
         }
         reader.reached
     }
@@ -99,34 +98,31 @@ impl Reader<'_> {
         Manifest::decode_first(&self.read(Folder::Manifests, at)).unwrap().0
     }
 
-    /// The records that a pointer names: in parts if the topic is tiered, and otherwise in copies.
-    pub(super) fn pointed(&mut self, topic_id: TopicId, pointer: &BucketPointer) -> Records {
+    /// The records that a pointer names.
+    pub(super) fn pointed(&mut self, pointer: &BucketPointer) -> Records {
         let offsets = pointer.start.offset..pointer.end.offset;
         let entries = pointer.end.manifest.map(|at| self.manifest(at).entries).unwrap_or_default();
         let mut batches = Vec::new();
-        self.add(topic_id, &entries, offsets.start, &mut batches);
+        self.add( &entries, offsets.start, &mut batches);
         Records { batches: batches_within(&batches.into(), &offsets), offsets }
     }
 
-    fn add(&mut self, topic_id: TopicId, entries: &[Entry], start: Offset, batches: &mut Vec<u8>) {
+    fn add(&mut self, entries: &[Entry], start: Offset, batches: &mut Vec<u8>) {
         for entry in entries.iter().filter(|entry| entry.end > start) {
-            if !is_tiered(topic_id) {
-                batches.extend_from_slice(&self.read(Folder::Copies, entry.at));
-            } else if entry.level == 0 {
-                let part = Part::stored(entry, &self.read(Folder::Data, entry.whole_extent())).unwrap();
+            if entry.level == 0 {
+let part = Part::stored(entry, &self.read(Folder::Data, entry.whole_extent())).unwrap();
                 batches.extend_from_slice(part.batches());
             } else {
                 let page = decode_page(entry, &self.read(Folder::Data, entry.at)).unwrap();
-                self.add(topic_id, &page, start, batches);
+                self.add( &page, start, batches);
             }
         }
     }
 
-    /// The records of a partition in a backup: those of its pointer, and then those of its copies.
+    /// The records of a partition in a backup: those of its pointer, and then those of its copy.
     pub(super) fn saved(&mut self, saved: &Saved) -> Records {
-        let uploaded = saved.pointer.map(|pointer| self.pointed(saved.topic_id, &pointer));
-        let copied: Vec<_> = saved.copies.iter().map(|copy| self.read(Folder::Copies, copy.at)).collect();
-        let copied = batches_within(&copied.concat().into(), &(saved.start..saved.end));
+        let uploaded = saved.pointer.map(|pointer| self.pointed(&pointer));
+        let copied = saved.copy().map(|copy| self.pointed(&copy.pointer).batches).unwrap_or_default();
         let start = uploaded.as_ref().map_or(saved.start, |uploaded| uploaded.offsets.start);
         Records { offsets: start..saved.end, batches: [uploaded.unwrap_or_default().batches, copied].concat().into() }
     }

@@ -1,10 +1,9 @@
-//! The shells `driver`, `repack` and `tidy`, with a possible fault at each request. A failed request may have had its effect.
+//! The shells `driver` and `tidy`, with a possible fault at each request. A failed request may have had its effect.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ahash::AHashMap;
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use weir_broker::durability::tiering::KEPT_BACKUPS;
 use weir_broker::durability::tiering::decide::Draft;
 use weir_bucket::layout::Folder;
@@ -16,10 +15,10 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 use super::bucket::CLUSTER;
 use super::cluster::{is_tiered, records_of};
 use super::{Backup, INDEX, PERIOD_MS, World};
-use crate::backup::copies::{Copier, CopyObject, Noted};
+use crate::backup::copies::{self, Copier, Noted, Terms};
 use crate::backup::head::{Head, HeadName, Saved};
 use crate::backup::keeper::{Effect, Keeper, Written};
-use crate::backup::repack::{self, Repacked};
+
 use crate::backup::reuse::{Reusable, next_number};
 use crate::backup::steps::{Done, End, Kind};
 
@@ -29,6 +28,7 @@ pub(super) struct Driver {
     keeper: Keeper,
     last: Option<HeadName>,
     reusable: Reusable,
+ generation: u64,
 }
 
 /// The early end of an attempt.
@@ -60,12 +60,14 @@ impl World {
         let name = HeadName { generation, number, cut_ms: self.now_ms };
         if let Some(&newest) = heads.last().filter(|newest| self.driver.last != Some(**newest)) {
             self.request()?;
-            self.driver.reusable = Reusable::of(newest, self.bucket.head(newest).as_ref());
+            self.driver.reusable = Reusable::default();
+            self.driver.reusable.on_copied(&self.bucket.head(newest).map(|head| head.partitions).unwrap_or_default());
+            self.driver.generation = newest.generation;
             self.driver.last = Some(newest);
         }
-        let sizes = self.bucket.list(Folder::Copies);
-        self.driver.reusable.on_listing(generation, &sizes);
-        self.repack(&sizes, number);
+        if std::mem::replace(&mut self.driver.generation, generation) != generation {
+            self.driver.reusable = Reusable::default();
+        }
 
         let noted = self.note_ends();
         let mut logs: BTreeMap<_, _> = self.topics.iter().map(|(id, partition)| (*id, records_of(partition))).collect();
@@ -106,7 +108,7 @@ impl World {
         self.driver.last = Some(name);
 
         let mut keeper = std::mem::take(&mut self.driver.keeper);
-        let outcome = self.tidy(&mut keeper, &sizes, before);
+        let outcome = self.tidy(&mut keeper, before);
         self.driver.keeper = keeper;
         self.land_late_heads();
         outcome
@@ -118,23 +120,10 @@ impl World {
         }
     }
 
-    fn repack(&mut self, sizes: &AHashMap<ObjectId, u64>, number: u32) {
-        let mut repacked = Repacked::new(number);
-        for live in repack::choose(&self.driver.reusable.copies, sizes, number) {
-            repacked.take(&live, &self.bucket.objects[&Folder::Copies.name(CLUSTER, live[0].object)]);
-        }
-        if self.put_copies(&repacked.object).is_ok() {
-            repacked.on_stored(&mut self.driver.reusable.copies, false);
-        }
-    }
-
-    fn put_copies(&mut self, object: &CopyObject) -> Result<(), Failed> {
-        if object.size() == 0 {
-            return Ok(());
-        }
+    fn put(&mut self, folder: Folder, object: ObjectId, content: &[Bytes]) -> Result<(), Failed> {
         let outcome = self.request();
         if outcome.is_ok() || self.random.bool() {
-            self.bucket.put(Folder::Copies, object.id, &object.pieces);
+            self.bucket.put(folder, object, content);
         }
         outcome
     }
@@ -146,18 +135,30 @@ impl World {
             let kind = if is_tiered(topic_id) { Kind::Tiered } else { Kind::Whole };
             let pointer = self.pointer(topic_id).filter(|_| kind == Kind::Tiered);
             let start = Draft::first_offset(pointer.as_ref(), log.log_start_offset());
-            let end = End { key: (topic_id, INDEX), leader_epoch: LeaderEpoch(0), offset, kind, trimmed_to: None };
+            let end = End { key: (topic_id, INDEX), leader_epoch: LeaderEpoch(0), offset, kind };
             Noted { end, stable: offset, start, pointer, log, partition: partition.clone() }
         });
         noted.collect()
     }
 
     fn copy(&mut self, name: HeadName, noted: Vec<Noted>) -> Result<Vec<Saved>, Failed> {
-        let erasure_ms = self.retention_ms.max(PERIOD_MS);
-        let mut copier = Copier::new(name.number, name.cut_ms, false, erasure_ms, self.driver.reusable.copies.clone());
-        copier.enqueue(noted);
-        self.put_copies(&copier.fill(&mut BytesMut::new()))?;
-        let Done::Copied { partitions, failure } = copier.finish() else { unreachable!() };
+        let sweep = self.image.bucket().state().sweep;
+        let mut copier = Copier::new(Terms { sweep, cut_ms: name.cut_ms, encrypts: false, erasure_ms: PERIOD_MS });
+        for noted in noted {
+            let earlier = self.driver.reusable.copy(noted.end.key).map(|copy| {
+                let manifest = copy.pointer.end.manifest.map(|at| self.bucket.reader().manifest(at));
+                copies::Draft { copy, manifest }
+            });
+            copier.enqueue(noted, earlier);
+        }
+        let object = copier.fill(&mut BytesMut::new());
+        if !object.is_empty() {
+            self.put(Folder::Data, object.id(), &object.finish())?;
+        }
+        let (manifests, Done::Copied { partitions, failure }) = copier.finish() else { unreachable!() };
+        for (object, content) in manifests {
+            self.put(Folder::Manifests, object, &content)?;
+        }
         self.driver.reusable.on_copied(&partitions);
         if failure.is_some() { Err(Failed) } else { Ok(partitions) }
     }
@@ -165,15 +166,14 @@ impl World {
     fn tidy(
         &mut self,
         keeper: &mut Keeper,
-        sizes: &AHashMap<ObjectId, u64>,
         before: BucketImage,
     ) -> Result<(), Failed> {
         self.request()?;
         let heads = &self.bucket.heads();
-        let objects = &sizes.keys().copied().collect();
+        
         let image = &self.image.clone();
         let Self { retention_ms, hold, now, .. } = *self;
-        let mut tidying = keeper.tidy(Written { heads, pins: &[], objects, image, retention_ms, hold, now });
+        let mut tidying = keeper.tidy(Written { heads, requested: &[], image, retention_ms, hold, now });
         while let Some(effects) = tidying.advance() {
             for effect in effects {
                 let outcome = self.request();
@@ -189,13 +189,6 @@ impl World {
                             self.backups.remove(&name);
                         }
                     }
-                    Effect::DeleteCopies(garbage) => {
-                        // The random halves of the ids do not follow from the seed, so they choose nothing.
-                        for object in garbage.into_iter().filter(|it| outcome.is_ok() || it.sweep % 2 == 0) {
-                            self.bucket.objects.remove(&Folder::Copies.name(CLUSTER, object));
-                        }
-                        self.check_nothing_is_missing();
-                    }
                     _ if outcome.is_err() => {}
                     Effect::ReleaseRestored => {
                         image.restored_pointers().for_each(|(topic_id, _)| self.set_pointer(topic_id, None));
@@ -205,7 +198,8 @@ impl World {
                         backups.borrowed.retain(|loan| loan.at_ms >= before_ms);
                         self.apply(backups);
                     }
-                    Effect::Read(name) => tidying.on_read(name, self.bucket.head(name)),
+                    Effect::DeleteBare { .. } => {}
+Effect::Read(name) => tidying.on_read(name, self.bucket.head(name)),
                     Effect::Report(unusable) => assert!(unusable.iter().all(|name| self.bucket.head(*name).is_none())),
                     Effect::Sweep(mut judges) => {
                         judges.push(before.clone());

@@ -1,7 +1,7 @@
 //! A seeded model of backups: random histories over a bucket in memory.
 //!
 //! The logs, the copier, the cores, the encodings and the writer of a restore's pointers are the real ones. The model stands in
-//! for the shells around them, for the controller, and for the uploader and the sweep of tiered storage. Its logs have no
+//! for the shells around them, for the controller, and for the uploader and the sweep of tiered storage. It rewrites no object. Its logs have no
 //! transactions, are not compacted, and keep their leader.
 //!
 //! | promise | checked |
@@ -9,7 +9,7 @@
 //! | no object is deleted while a kept backup or the cluster reaches it | after each deletion |
 //! | the last backups stay, and during a hold all from before it | at each deletion of heads |
 //! | a backup has exactly the records of its cut | when its head is written; by each restore |
-//! | garbage goes, and dead bytes with it | after the faults have ended |
+//! | garbage goes | after the faults have ended |
 //!
 //! | file | owns |
 //! |---|---|
@@ -33,12 +33,12 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use weir_broker::durability::tiering::KEPT_BACKUPS;
 use weir_broker::partition::Partition;
-use weir_bucket::layout::Folder;
+
 use weir_controller::image::{DeletionHold, MetadataImage};
 use weir_controller::record::{BucketStateRecord, MetadataRecord};
 use weir_protocol::ids::{Offset, PartitionIndex, TopicId};
 
-use super::head::{Head, HeadName};
+use super::head::HeadName;
 use bucket::{CLUSTER, MemoryBucket};
 use driver::Driver;
 use leader::Leader;
@@ -46,7 +46,7 @@ use leader::Leader;
 const SEEDS: Range<u64> = 0..8;
 const STEPS: usize = 400;
 
-/// Enough backups for a copy to be trimmed, to come of age, to be repacked, and for its former object to go.
+/// Enough backups for the earlier ones to expire, and for their objects to be settled and swept.
 const QUIET_BACKUPS: usize = 24;
 
 const PERIOD_MS: i64 = 27_000;
@@ -181,14 +181,7 @@ impl World {
         needed.extend(heads.iter().map(|name| name.path(CLUSTER)));
         assert_eq!(self.bucket.objects.keys().find(|name| !needed.contains(*name)), None, "garbage has stayed");
 
-        let Head { partitions, .. } = self.bucket.head(newest).unwrap();
-        let copies = || partitions.iter().flat_map(|saved| &saved.copies);
-        let live_bytes: u64 = copies().map(|copy| u64::from(copy.at.length)).sum();
-        assert_eq!(self.bucket.list(Folder::Copies).values().sum::<u64>(), live_bytes, "dead copies have stayed");
-        for saved in &partitions {
-            assert!(saved.copies.iter().all(|copy| copy.start >= saved.start), "trimmed records have stayed");
         }
-    }
 }
 
 fn seeds() -> Range<u64> {

@@ -3,7 +3,7 @@
 //! | partition | its pointer |
 //! |---|---|
 //! | tiered | names a new manifest of the backup's parts and tails |
-//! | any other | names the backup's copies, which each replica downloads |
+//! | any other | names the parts of the backup's copy, which each replica downloads |
 //!
 //! The topic forgets the producers of its inherited batches. Their sequences belong to the former topic, and would make
 //! new batches look like duplicates.
@@ -11,18 +11,19 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
-use weir_broker::durability::tiering::is_lost;
+use weir_broker::durability::tiering::{is_lost, pack_manifests};
 use weir_broker::peers::controller_client::answer_to;
 use weir_bucket::BucketError;
-use weir_bucket::layout::Manifest;
+use weir_bucket::layout::{Folder, Manifest};
 use weir_config::TopicConfig;
 use weir_config::in_metadata::layers;
 use weir_controller::decide::{
     ControllerRequest, ControllerResponse, CreatedTopic, MeteredRequest, NewTopic, RESTORE_EPOCH_MARGIN,
     RestoreTopicRequest,
 };
-use weir_controller::record::{BucketPointer, BucketStateRecord, PointerEnd, PointerStart, TopicOrigin};
+use weir_controller::record::{BucketStateRecord, TopicOrigin};
 use weir_private::topic_restore::{Change, Offsets, RestoreTopic, Restored};
 use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
@@ -30,10 +31,17 @@ use weir_protocol::ids::{LeaderEpoch, Offset, TopicId};
 
 use super::error::RestoreError;
 use super::expiry::Planned;
-use super::objects::PARALLEL_MANIFESTS;
+
 use super::{Chosen, MAX_ATTEMPTS, Restorer, lost_in, restored};
 use crate::backup::head::Saved;
-use crate::backup::inherited;
+use crate::backup::lost::output::covering;
+use crate::backup::lost::survey::manifest_of;
+use crate::backup::restore::pointers::OfTopic;
+use crate::backup::steps::{Done, Step, Terms};
+use crate::backup::{inherited, room};
+
+/// The most manifests that are read at a time.
+const PARALLEL_MANIFESTS: usize = 32;
 
 impl Restorer {
     pub(super) async fn create(&self, asked: &RestoreTopic, chosen: &Chosen) -> Result<Restored, RestoreError> {
@@ -43,13 +51,14 @@ impl Restorer {
             .topic
             .configs
             .extend(former_defaults.iter().map(|(name, value)| (Arc::from(&**name), Some(Arc::from(&**value)))));
-        let configs = self.decide(request.clone().into()).await?.configs;
+        let CreatedTopic { configs, replication_factor, .. } = self.decide(request.clone().into()).await?;
+        self.check_room(chosen, replication_factor.unsigned_abs().into()).await?;
         let config = TopicConfig::new(layers(self.node.id(), &self.node.settings, &self.node.image()), &configs).log;
         request.validate_only = false;
         for _ in 0..MAX_ATTEMPTS {
             let state = self.node.image().bucket().state();
             let mut logs = self.logs(chosen, request.topic_id, state).await?;
-            let expiring_offsets = self.check_retention(&config, &logs, false).await?;
+            let expiring_offsets = self.check_retention(&config, &logs).await?;
             self.hand_over(&mut logs, request.topic_id, state.sweep).await?;
             let written = logs.iter().filter(|log| log.pointer.end.offset > Offset(0));
             request.pointers = written.map(|log| (log.manifest.partition, log.pointer)).collect();
@@ -64,6 +73,20 @@ impl Restorer {
             return Ok(Restored { expiring_offsets, former_defaults, ..outcome(chosen, &logs) });
         }
         Err(RestoreError::Overtaken)
+    }
+
+    /// Fails if a broker may get replicas that do not fit its disks. One that does not answer gets none.
+    async fn check_room(&self, chosen: &Chosen, replicas: usize) -> Result<(), RestoreError> {
+        let image = self.node.image();
+        let brokers: Vec<_> = image.brokers().map(|it| it.id).filter(|id| image.takes_replicas(*id)).collect();
+        let share = room::share(chosen.head.download_bytes(chosen.held.topic_id), replicas, brokers.len());
+        let calls = brokers.iter().map(|broker| self.backups.call(*broker, Terms::default(), Step::FreeSpace));
+        for (&broker, answer) in brokers.iter().zip(join_all(calls.collect::<Vec<_>>()).await) {
+            if let Ok(Done::FreeSpace(free_bytes)) = answer {
+                room::check(&share, &free_bytes).map_err(|source| RestoreError::NoRoom { broker, source })?;
+            }
+        }
+        Ok(())
     }
 
     /// The defaults that the topic had inherited at the backup, as far as today's would delete more of it.
@@ -101,13 +124,13 @@ impl Restorer {
         owner: TopicId,
         state: BucketStateRecord,
     ) -> Result<Vec<Planned>, BucketError> {
-        let saved: Vec<_> = chosen.saved().cloned().collect();
-        match self.plan(chosen, &saved, owner, state).await {
+        let saved = &chosen.held.partitions;
+ match self.plan(chosen, saved, owner, state).await {
             Err(error) if is_lost(&error) => {}
             outcome => return outcome,
         }
         let mut logs = Vec::new();
-        for saved in &saved {
+        for saved in saved {
             match self.plan(chosen, std::slice::from_ref(saved), owner, state).await {
                 Err(error) if is_lost(&error) => {
                     tracing::warn!(partition = %saved.partition, %error, "a partition is restored without its records");
@@ -126,12 +149,17 @@ impl Restorer {
         owner: TopicId,
         state: BucketStateRecord,
     ) -> Result<Vec<Planned>, BucketError> {
-        let pointers = self.pointers(chosen, saved, owner, state).await?;
-        let reads: Vec<_> = pointers.iter().map(|(key, pointer)| self.manifest(*key, *pointer)).collect();
+        let image = &chosen.head.image;
+        let topic = OfTopic { name: chosen.backup.into(), image, partitions: saved, is_tiered: chosen.is_tiered(), owner };
+        let pointers = topic.pointers(self.tiering.store.bucket(), self.node.controller.cluster_id(), state.sweep).await?;
+        let objects = &self.objects();
+        let reads: Vec<_> = pointers.iter().map(|(key, pointer)| manifest_of(objects, *key, pointer)).collect();
         let manifests: Vec<_> = stream::iter(reads).buffered(PARALLEL_MANIFESTS).collect().await;
         let mut logs = Vec::new();
-        for ((_, pointer), manifest) in pointers.into_iter().zip(manifests) {
-            logs.push(Planned { pointer, manifest: manifest?, restored_end: pointer.end.offset });
+        for (&(key, pointer), manifest) in pointers.iter().zip(manifests) {
+            let mut manifest = if pointer.is_empty() { Manifest::new(key.0, key.1) } else { manifest?? };
+            manifest.forget_before(pointer.start.offset);
+            logs.push(Planned { pointer, manifest });
         }
         Ok(logs)
     }
@@ -144,10 +172,14 @@ impl Restorer {
             log.manifest.producers = Bytes::new();
             manifests.extend((!log.pointer.is_empty()).then(|| log.manifest.encode()));
         }
-        let mut places = self.put_manifests(sweep, manifests).await?.into_iter();
+        let (objects, places) = pack_manifests(sweep, manifests.into_iter());
+        for (object, content) in objects {
+            self.objects().put(Folder::Manifests, object, content).await?;
+        }
+        let mut places = places.into_iter();
         for Planned { pointer, .. } in logs {
             if pointer.is_empty() {
-                *pointer = empty_at(pointer.end.offset);
+                *pointer = covering(pointer.end.offset, pointer.end.offset, None);
             } else {
                 pointer.end.manifest = places.next();
             }
@@ -170,8 +202,8 @@ fn request(asked: &RestoreTopic, chosen: &Chosen) -> Option<RestoreTopicRequest>
         assignments: Vec::new(),
         configs: configs.into_iter().map(|(name, value)| (name, Some(value))).collect(),
     };
-    let origin = TopicOrigin {
-        ancestors: [former.id].into_iter().chain(chosen.held.ancestors.iter().copied()).collect(),
+    let earlier = chosen.head.image.bucket().origin(former.id).into_iter().flat_map(|origin| &origin.ancestors);
+let origin = TopicOrigin { ancestors: [former.id].into_iter().chain(earlier.copied()).collect(),
         name: former.name.clone(),
         backup: chosen.backup,
         first_own_epoch: LeaderEpoch(last_epoch.get().saturating_add(RESTORE_EPOCH_MARGIN)),
@@ -188,22 +220,14 @@ fn request(asked: &RestoreTopic, chosen: &Chosen) -> Option<RestoreTopicRequest>
     })
 }
 
-fn empty_at(offset: Offset) -> BucketPointer {
-    let epoch = LeaderEpoch::NONE;
-    BucketPointer {
-        start: PointerStart { offset, epoch, bytes: 0, oldest_ms: PointerStart::UNKNOWN_MS },
-        end: PointerEnd { offset, epoch, bytes: 0, newest_ms: i64::MIN, manifest: None },
-    }
-}
-
 fn empty_log(saved: &Saved) -> Planned {
     let manifest = Manifest::new(saved.topic_id, saved.partition);
-    Planned { pointer: empty_at(saved.end), manifest, restored_end: saved.end }
+    Planned { pointer: covering(saved.end, saved.end, None), manifest }
 }
 
 fn outcome(chosen: &Chosen, logs: &[Planned]) -> Restored {
     let mut outcome = restored(Change::Created, chosen.backup);
-    for Planned { pointer, manifest, .. } in logs {
+    for Planned { pointer, manifest } in logs {
         let (partition, start) = (manifest.partition.get(), pointer.start.offset.get());
         outcome.offsets.push(Offsets { partition, start, end: pointer.end.offset.get() });
         if let Some(held) = chosen.held.offsets.get(&manifest.partition).filter(|held| held.start.get() < start) {
@@ -214,6 +238,6 @@ fn outcome(chosen: &Chosen, logs: &[Planned]) -> Restored {
     outcome.missing.extend(chosen.held.withheld.iter().copied());
     outcome.missing.sort_unstable_by_key(|offsets| (offsets.partition, offsets.start));
     outcome.offsets.sort_unstable_by_key(|offsets| offsets.partition);
-    let open = chosen.saved().filter_map(|saved| saved.copies.last()).map(|last| last.open().count() as u64);
+    let open = chosen.held.partitions.iter().map(|saved| saved.open().len() as u64);
     Restored { aborted_transactions: open.sum(), ..outcome }
 }

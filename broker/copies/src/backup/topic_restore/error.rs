@@ -8,7 +8,9 @@ use weir_controller::decide::ApiError;
 use weir_controller::image::{BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY};
 use weir_private::Refused;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{Offset, PartitionIndex};
+use weir_protocol::ids::BrokerId;
+
+use crate::backup::room::NoRoom;
 
 /// The reason why a topic is not restored.
 #[derive(Debug, thiserror::Error)]
@@ -29,45 +31,33 @@ pub(super) enum RestoreError {
     NotInBackups(RangeInclusive<i64>),
     #[error("no readable backup is of that time or earlier; the oldest is of {}", time(*.0))]
     TooEarly(i64),
-    #[error("the backup of {} does not have the topic; those that have it are {}", time(*backup_ms), span(having))]
-    NotInBackup { backup_ms: i64, having: RangeInclusive<i64> },
+    #[error("the backup of {} does not have the topic; choose another time with --at", time(*.0))]
+    NotInBackup(i64),
+    #[error("it exists, so choose the backup with --at: one from before the loss, or 0s for the newest. The backups are {}", span(.0))]
+    NoTime(RangeInclusive<i64>),
     #[error(
-        "the backup of {} has no copy of its records. Backups copy tiered and compacted topics, and others only with \
-         bucket.backup.all.topics=true; backup.enable=false leaves a topic out",
+        "the backup of {} has no copy of its records: they were deleted before, or the topic was left out by backup.enable or \
+         bucket.backup.all.topics. --at chooses an earlier backup",
         time(*.0)
     )]
     NoCopy(i64),
-    #[error(
-        "the last topic of this name had no copy in the backup of {}. An earlier topic of this name has one: add --at {}",
-        time(*cut_ms),
-        time(*earlier_ms)
-    )]
-    OnlyEarlierTopic { cut_ms: i64, earlier_ms: i64 },
+    #[error("the backup of {} has no offsets of that group in a topic that still exists", time(*.0))]
+    NoOffsets(i64),
     #[error(
         "not authorised: the ACLs in the backup of {} did not let this user read the topic; a user with Alter on the cluster can \
          restore it",
         time(*.0)
     )]
     NotReadThen(i64),
-    #[error("another topic has the name {0}; choose a free name with --as NEW")]
+    #[error("a topic has the name {0}; choose a free name with --as NEW")]
     NameInUse(String),
-    #[error("it exists, and the backups have no record before its start; --as NEW makes a second topic from a backup")]
-    NothingGone,
     #[error(
-        "it exists, and the backup of {} has no record before its start. An earlier one may: without --at, the command takes the \
-         newest that has any",
-        time(*.0)
+        "{key}={value} would delete {expiring} of the {restored} restored offsets again at once; add -c {key}=-1, or another \
+         value that keeps them"
     )]
-    NothingGoneThen(i64),
-    #[error("{0}. --as NEW restores the backup's records as a second topic")]
-    NotInPlace(#[from] Obstacle),
-    #[error("--config is for a new topic, and this one exists; change it with `weir topic alter`, or add --as NEW")]
-    ConfigsInPlace,
-    #[error(
-        "{key}={value} would delete {expiring} of the {restored} restored offsets again at once; {}",
-        retention_remedy(key, *is_in_place)
-    )]
-    Retention { key: &'static str, value: i64, expiring: u64, restored: u64, is_in_place: bool },
+    Retention { key: &'static str, value: i64, expiring: u64, restored: u64 },
+    #[error("its replicas do not fit the disks: broker {broker} {source}. Free or add space first")]
+    NoRoom { broker: BrokerId, source: NoRoom },
     #[error("the backup of {} has expired, or is damaged", time(*.0))]
     BackupGone(i64),
     #[error("the topic or the bucket kept changing during the restore; run the command again")]
@@ -80,37 +70,8 @@ pub(super) enum RestoreError {
     Store(#[from] BucketError),
 }
 
-/// The reason why the records of a backup cannot be put in front of a topic's present ones.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Obstacle {
-    #[error(
-        "it exists, and only a topic that is tiered, and was at the backup, can get its earlier records back in place"
-    )]
-    NotTiered,
-    #[error("a link copies it, so its start follows the source's")]
-    Linked,
-    #[error("the backup is from before a restore or a reclaim of the bucket, so its records may be of another history")]
-    OtherGeneration,
-    #[error(
-        "partition {partition} starts at {start} and ends at {end} in the backup, so the offsets between would be missing"
-    )]
-    Gap { partition: PartitionIndex, end: Offset, start: Offset },
-    #[error("partition {0} had an open transaction at the backup, whose outcome was deleted or comes later")]
-    OpenTransaction(PartitionIndex),
-    #[error("the batches of partition {0} in the backup are not contiguous with its present ones")]
-    Mismatch(PartitionIndex),
-}
-
 fn span(times: &RangeInclusive<i64>) -> String {
     format!("from {} to {}", time(*times.start()), time(*times.end()))
-}
-
-fn retention_remedy(key: &str, is_in_place: bool) -> String {
-    if is_in_place {
-        format!("first raise {key} with `weir topic alter`, or add --as NEW -c {key}=-1")
-    } else {
-        format!("add -c {key}=-1, or another value that keeps them")
-    }
 }
 
 impl From<RestoreError> for Refused {
@@ -118,10 +79,10 @@ impl From<RestoreError> for Refused {
         let code = match &error {
             RestoreError::Internal(_) => ErrorCode::InvalidTopicException,
             RestoreError::FeatureLevel => ErrorCode::UnsupportedVersion,
-            RestoreError::NotInBackups(_) | RestoreError::NotInBackup { .. } => ErrorCode::UnknownTopicOrPartition,
+            RestoreError::NotInBackups(_) | RestoreError::NotInBackup(_) => ErrorCode::UnknownTopicOrPartition,
             RestoreError::NotReadThen(_) => ErrorCode::TopicAuthorizationFailed,
             RestoreError::NameInUse(_) => ErrorCode::TopicAlreadyExists,
-            RestoreError::Retention { .. } => ErrorCode::PolicyViolation,
+            RestoreError::Retention { .. } | RestoreError::NoRoom { .. } => ErrorCode::PolicyViolation,
             RestoreError::Overtaken => ErrorCode::RequestTimedOut,
             RestoreError::NoController(code) => *code,
             RestoreError::Rejected(error) => error.code,

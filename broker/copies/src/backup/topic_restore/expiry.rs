@@ -22,14 +22,12 @@ const TOLERATED_SHARE: u64 = 10;
 pub(super) struct Planned {
     pub(super) pointer: BucketPointer,
     pub(super) manifest: Manifest,
-    /// The offset after the restored records.
-    pub(super) restored_end: Offset,
-}
+    }
 
 impl Planned {
     /// The number of restored offsets below `offset`.
     fn restored_before(&self, offset: Offset) -> u64 {
-        u64::try_from(offset.min(self.restored_end) - self.pointer.start.offset).unwrap_or(0)
+        u64::try_from(offset.min(self.pointer.end.offset) - self.pointer.start.offset).unwrap_or(0)
     }
 }
 
@@ -39,9 +37,8 @@ impl Restorer {
         &self,
         config: &LogConfig,
         logs: &[Planned],
-        is_in_place: bool,
     ) -> Result<u64, RestoreError> {
-        let restored: u64 = logs.iter().map(|log| log.restored_before(log.restored_end)).sum();
+        let restored: u64 = logs.iter().map(|log| log.restored_before(log.pointer.end.offset)).sum();
         let limits = [
             ("retention.ms", config.retention_ms, (config.retention_ms, -1)),
             ("retention.bytes", config.retention_bytes, (-1, config.retention_bytes)),
@@ -61,7 +58,7 @@ impl Restorer {
                 expiring += log.restored_before(self.first_kept(manifest, expiry).await?);
             }
             if expiring > restored / TOLERATED_SHARE {
-                return Err(RestoreError::Retention { key, value, expiring, restored, is_in_place });
+                return Err(RestoreError::Retention { key, value, expiring, restored });
             }
             most = most.max(expiring);
         }
@@ -72,7 +69,7 @@ impl Restorer {
         let mut walk = Walk::new(manifest.entries);
         loop {
             match walk.step(|entry| expiry.keeps(entry)) {
-                Step::Page(page) => match self.page(page).await {
+                Step::Page(page) => match self.objects().page(&page).await {
                     Err(error) if is_lost(&error) => return Ok(page.start),
                     entries => walk.enter(entries?),
                 },
@@ -83,16 +80,18 @@ impl Restorer {
     }
 }
 
-/// Joins the entries of copies as a replica puts them into segments, which expire whole.
-fn as_segments(copies: Vec<Entry>, config: &LogConfig) -> Vec<Entry> {
+/// Joins the entries of a copy as a replica puts them into segments, which expire whole. A page counts as one part, so more may
+/// expire.
+fn as_segments(entries: Vec<Entry>, config: &LogConfig) -> Vec<Entry> {
     let mut segments = Vec::<Entry>::new();
-    for copy in copies {
-        match segments.last_mut().filter(|it| it.bytes + copy.bytes <= u64::from(config.segment_bytes)) {
+    for entry in entries {
+        match segments.last_mut().filter(|it| it.bytes + entry.bytes <= u64::from(config.segment_bytes)) {
             Some(segment) => {
-                segment.end = copy.end;
-                segment.bytes += copy.bytes;
+                segment.end = entry.end;
+                segment.bytes += entry.bytes;
+                segment.newest_ms = segment.newest_ms.max(entry.newest_ms);
             }
-            None => segments.push(copy),
+            None => segments.push(Entry { level: 0, ..entry }),
         }
     }
     segments

@@ -1,4 +1,4 @@
-//! Finds the offsets that groups had committed for a topic, in a backup's copy of `__consumer_offsets`.
+//! Finds the offsets that groups had committed, in a backup's copy of `__consumer_offsets`.
 //!
 //! It follows the coordinator's replay for these records alone: an offset of a transaction counts from its commit marker
 //! on, and the later record wins.
@@ -9,87 +9,142 @@ use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
 use weir_broker::durability::tiering::{is_lost, on_disk};
 use weir_bucket::BucketError;
-use weir_bucket::layout::Folder;
 use weir_client::host::DELIVERY_GROUP_PREFIX;
+use weir_controller::image::MetadataImage;
 use weir_coordinator::group::{CoordinatorRecord, OffsetCommitValue};
 use weir_coordinator::{CONSUMER_OFFSETS, LogRecord};
-use weir_private::topic_restore::{Committed, GroupOffsets};
+use weir_private::topic_restore::{Committed, GroupOffsets, OffsetsOfGroup};
 use weir_protocol::ids::TopicId;
 use weir_protocol::records::{EndTransactionMarker, Record, RecordIter, batches};
 
 use super::Restorer;
 use super::error::RestoreError;
-use crate::backup::head::Saved;
+use crate::backup::head::{Head, Saved};
+use crate::backup::lost::copy::parts_of_copy;
+use crate::backup::lost::loss::{Cause, Loss, Piece};
 
-/// The most partitions that are read at a time, each with one copy in memory.
+/// The most partitions that are read at a time, each with one part in memory.
 const PARALLEL_PARTITIONS: usize = 8;
 
 /// The most decompressed bytes of a batch.
 const MAX_BATCH_BYTES: usize = 64 << 20;
 
-/// For each group and partition, the offset of the record and its value.
-type Commits = BTreeMap<(String, i32), (i64, OffsetCommitValue)>;
+/// For each group, topic and partition, the offset of the record and its value.
+type Commits = BTreeMap<(String, String, i32), (i64, OffsetCommitValue)>;
 
-/// The offsets of one topic in one partition of `__consumer_offsets`.
+/// The offsets that are looked for.
+#[derive(Clone, Default)]
+struct Wanted {
+    group: Option<String>,
+    topic: Option<String>,
+}
+
+/// The wanted offsets in one partition of `__consumer_offsets`.
 #[derive(Default)]
 struct Replay {
-    name: String,
-    topic_id: TopicId,
+    wanted: Wanted,
     committed: Commits,
     /// The commits of open transactions, by producer id.
     pending: BTreeMap<i64, Commits>,
 }
 
+/// The wanted offsets of a backup, by group and topic.
+#[derive(Default)]
+struct Found {
+    offsets: BTreeMap<(String, String), Vec<Committed>>,
+    /// The errors of the partitions of `__consumer_offsets` whose copy is lost.
+    lost: Vec<BucketError>,
+}
+
 impl Restorer {
-    /// The offsets of all groups. There are none unless the topic's last restore has created it.
+    /// The offsets of all groups in the backup from which a topic was restored.
     pub(super) async fn group_offsets(&self, topic: &str) -> Result<GroupOffsets, RestoreError> {
         let image = self.node.image();
         let origin = image.topic_id(topic).and_then(|topic_id| image.bucket().origin(topic_id));
         let Some((origin, &former)) = origin.and_then(|origin| Some((origin, origin.ancestors.first()?))) else {
             return Ok(GroupOffsets::default());
         };
-        let head = self.head(origin.backup).await?.ok_or(RestoreError::BackupGone(origin.backup.cut_ms))?;
-        let offsets_id =
-            head.image.topic_id(CONSUMER_OFFSETS.name).filter(|_| head.image.topic_id(&origin.name) == Some(former));
+        let head = match self.read_head(origin.backup.into()).await {
+            Err(RestoreError::Store(error)) if is_lost(&error) => Err(RestoreError::BackupGone(origin.backup.cut_ms)),
+            head => head,
+        }?;
+        if head.image.topic_id(&origin.name) != Some(former) {
+            return Ok(GroupOffsets::default());
+        }
+        let found = self.find(&head, &Wanted { group: None, topic: Some(origin.name.to_string()) }).await?;
+        let groups = found.offsets.into_iter().map(|((group, _), offsets)| (group, offsets)).collect();
+        Ok(GroupOffsets { groups, hidden: 0, unreadable_partitions: found.lost.len() })
+    }
+
+    /// The offsets of one group in the newest backup up to `at_ms`.
+    pub(super) async fn offsets_of_group(&self, group: &str, at_ms: i64) -> Result<OffsetsOfGroup, RestoreError> {
+        let (backup, head) = self.heads(Some(at_ms)).await?.next().await?.ok_or(RestoreError::NoBackup)?;
+        let mut found = self.find(&head, &Wanted { group: Some(group.to_owned()), topic: None }).await?;
+        let image = self.node.image();
+        let topics = found.offsets.into_iter().map(|((_, topic), offsets)| (topic, offsets));
+        let topics: Vec<_> = topics.filter(|(topic, _)| is_continued(&head.image, &image, topic)).collect();
+        if topics.is_empty() {
+            return Err(found.lost.pop().map_or(RestoreError::NoOffsets(backup.cut_ms), RestoreError::Store));
+        }
+        Ok(OffsetsOfGroup { backup_ms: backup.cut_ms, topics })
+    }
+
+    async fn find(&self, head: &Head, wanted: &Wanted) -> Result<Found, BucketError> {
+        let offsets_id = head.image.topic_id(CONSUMER_OFFSETS.name);
         let saved = head.partitions.iter().filter(|saved| Some(saved.topic_id) == offsets_id);
-        let replays: Vec<_> = saved.map(|saved| self.replay(saved, &origin.name, former)).collect();
+        let replays: Vec<_> = saved.map(|saved| self.replay(saved, wanted)).collect();
         let replays: Vec<_> = stream::iter(replays).buffered(PARALLEL_PARTITIONS).collect().await;
-        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        let mut found = Found::default();
         let mut known = BTreeMap::new();
-        let mut unreadable_partitions = 0;
         for commits in replays {
-            if commits.as_ref().is_err_and(is_lost) {
-                unreadable_partitions += 1;
-                continue;
-            }
-            for ((group, partition), (_, value)) in commits? {
+            let commits = match commits {
+                Err(error) if is_lost(&error) => {
+                    found.lost.push(error);
+                    continue;
+                }
+                commits => commits?,
+            };
+            for ((group, name, partition), (_, value)) in commits {
+                let Some(topic) = head.image.topic_by_name(&name).filter(|it| is_of(&value, it.id)) else { continue };
+                let count = topic.partition_count() as i32;
                 // That of the group's last partition stays.
-                known.insert(group.clone(), value.known_partitions);
+                known.insert((group.clone(), name.clone()), value.known_partitions.unwrap_or(count)..count);
                 let committed = Committed { partition, offset: value.offset, metadata: value.metadata.to_string() };
-                groups.entry(group).or_default().push(committed);
+                found.offsets.entry((group, name)).or_default().push(committed);
             }
         }
         // The partitions that were added under a group begin at 0, as its coordinator would have said.
-        let count = head.image.topic(former).map_or(0, |topic| topic.partition_count() as i32);
-        for (group, offsets) in &mut groups {
-            let first_added = known[group].unwrap_or(count).max(offsets.last().map_or(0, |last| last.partition + 1));
-            offsets.extend((first_added..count).map(|partition| Committed {
-                partition,
-                offset: 0,
-                metadata: String::new(),
-            }));
+        for (offsets, added) in found.offsets.values_mut().zip(known.into_values()) {
+            let first_added = added.start.max(offsets.last().map_or(0, |last| last.partition + 1));
+            let at_start = |partition| Committed { partition, offset: 0, metadata: String::new() };
+            offsets.extend((first_added..added.end).map(at_start));
         }
-        Ok(GroupOffsets { groups: groups.into_iter().collect(), hidden: 0, unreadable_partitions })
+        Ok(found)
     }
 
-    async fn replay(&self, saved: &Saved, name: &str, topic_id: TopicId) -> Result<Commits, BucketError> {
-        let mut replay = Replay { name: name.to_owned(), topic_id, ..Replay::default() };
-        for copy in &saved.copies {
-            let bytes = self.get(Folder::Copies, copy.at).await?;
+    async fn replay(&self, saved: &Saved, wanted: &Wanted) -> Result<Commits, BucketError> {
+        let objects = self.objects();
+        let mut replay = Replay { wanted: wanted.clone(), ..Replay::default() };
+        for piece in parts_of_copy(&objects, saved).await? {
+            let bytes = match piece {
+                Piece::Lost(Loss { cause: Cause::Listing(error), .. }) => return Err(error),
+                piece => objects.batches(&piece.to_entry()).await?,
+            };
             replay = on_disk(move || replay.after(&bytes)).await.unwrap_or_default();
         }
         Ok(replay.committed)
     }
+}
+
+fn is_of(value: &OffsetCommitValue, topic_id: TopicId) -> bool {
+    value.topic_id.is_nil() || value.topic_id == topic_id
+}
+
+/// Whether the topic of this name is the one that it was `then`, or was restored from that.
+fn is_continued(then: &MetadataImage, now: &MetadataImage, name: &str) -> bool {
+    then.topic_id(name).zip(now.topic_id(name)).is_some_and(|(former, present)| {
+        former == present || now.bucket().origin(present).is_some_and(|origin| origin.ancestors.contains(&former))
+    })
 }
 
 impl Replay {
@@ -113,12 +168,15 @@ impl Replay {
         else {
             return;
         };
+        let Wanted { group, topic } = &self.wanted;
+        let is_wanted = group.as_ref().is_none_or(|group| **group == *key.group)
+            && topic.as_ref().is_none_or(|topic| topic == key.topic.as_str());
         // A delivery goes by its own positions.
-        if key.topic.as_str() != self.name || key.group.starts_with(DELIVERY_GROUP_PREFIX) {
+        if !is_wanted || key.group.starts_with(DELIVERY_GROUP_PREFIX) {
             return;
         }
-        let place = (key.group.to_string(), key.partition);
-        match value.filter(|value| value.topic_id.is_nil() || value.topic_id == self.topic_id) {
+        let place = (key.group.to_string(), key.topic.to_string(), key.partition);
+        match value {
             Some(value) => {
                 let commits = producer_id.map_or(&mut self.committed, |id| self.pending.entry(id).or_default());
                 commits.insert(place, (record.offset, value));

@@ -1,9 +1,8 @@
-//! `weir topic restore`: brings a deleted or trimmed topic back from a backup, in a running cluster.
+//! `weir topic restore`: brings a topic back from a backup, in a running cluster.
 //!
-//! 1. `choice` finds the backup among the heads in the bucket.
-//! 2. A deleted topic, or one under another name, becomes a topic with a new id (`create`). A trimmed topic gets the
-//!    backup's parts in front of its own (`in_place`). Both write only manifests and the backup's tails, so the time does
-//!    not grow with the size of a tiered topic.
+//! 1. `choice` finds the backup among the heads in the bucket, and `held` the topic's records in it.
+//! 2. They become a topic with a new id (`create`), if its replicas fit the disks. That writes only manifests and the backup's
+//!    tails, so the time does not grow with the size of a tiered topic.
 //! 3. `expiry` stops the restore if retention would delete the records again.
 //! 4. One decision of the controller commits the pointers and borrows the backup. Until then, only objects were written
 //!    that nothing names, so a restore can be interrupted anywhere.
@@ -17,18 +16,16 @@ mod create;
 mod error;
 mod expiry;
 mod groups;
-mod in_place;
-mod objects;
-mod seam;
+mod held;
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
+
 
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+
 use weir_broker::cluster::administration::Administration;
-use weir_broker::durability::tiering::{Standing, Tiering, is_lost};
+use weir_broker::durability::tiering::{Standing, Tiering};
 use weir_broker::net::User;
 use weir_broker::security::access::Access;
 use weir_broker::security::{Operation, Resource};
@@ -45,14 +42,13 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::Backups;
 use super::head::Head;
-use choice::{Held, Present, Search, Work};
+use super::lost::objects::{self, Objects};
+use choice::Choice;
 use error::RestoreError;
+use held::Held;
 
 /// The most requests that are carried out at a time. Each holds heads in memory.
 static TURNS: Semaphore = Semaphore::const_new(2);
-
-/// Time for the search for an older backup with other records. Its result is only a hint.
-const HINT_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The most attempts at a restore whose pointers or sweep number have moved meanwhile.
 const MAX_ATTEMPTS: usize = 4;
@@ -67,6 +63,7 @@ pub struct Payer {
 
 /// One request, on the thread `weir-bucket`.
 struct Restorer {
+ backups: Arc<Backups>,
     node: Arc<Administration>,
     tiering: Arc<Tiering>,
     payer: Payer,
@@ -77,22 +74,26 @@ struct Chosen {
     backup: BackupId,
     head: Head,
     held: Held,
+ /// The times of later backups that are damaged.
+ damaged_ms: Vec<i64>,
 }
 
 impl Backups {
     /// Answers a request that has been authorised. A restore that has begun goes on if the caller stops waiting.
-    pub async fn restore_topic(
-        &self,
+    pub async fn restore_topic(self: &Arc<Self>,
         request: TopicRestoreRequest,
         payer: Payer,
     ) -> Result<TopicRestoreAnswer, Refused> {
-        let restorer = Restorer { node: self.node.clone(), tiering: self.tiering.clone(), payer };
+        let restorer = Restorer { backups: self.clone(), node: self.node.clone(), tiering: self.tiering.clone(), payer };
         let turn = TURNS.acquire().await;
         let task = self.tiering.runtime().spawn(async move {
             let answer = match request {
                 TopicRestoreRequest::Restore(asked) => restorer.restore(&asked).await.map(TopicRestoreAnswer::Restored),
                 TopicRestoreRequest::GroupOffsets { topic } => {
                     restorer.group_offsets(&topic).await.map(TopicRestoreAnswer::GroupOffsets)
+                }
+                TopicRestoreRequest::OffsetsOfGroup { group, at_ms } => {
+                    restorer.offsets_of_group(&group, at_ms).await.map(TopicRestoreAnswer::OffsetsOfGroup)
                 }
                 TopicRestoreRequest::Coverage { topics } => {
                     restorer.coverage(topics).await.map(TopicRestoreAnswer::Coverage)
@@ -112,46 +113,24 @@ impl Restorer {
             return Err(RestoreError::Internal(name.to_owned()));
         }
         self.check_cluster(&image)?;
-        let mut search = Search::new(asked, Present::of(&image, &asked.name), Present::of(&image, asked.target()))?;
-        let (later, mut backups): (Vec<_>, Vec<_>) =
-            self.backups().await?.into_iter().partition(|backup| search.is_too_late(*backup));
-        let mut damaged_ms = Vec::new();
-        let work = loop {
-            let Some(backup) = backups.pop() else {
-                for backup in later {
-                    if let Some(head) = self.head(backup).await? {
-                        search.see_later(backup, head.image.topic_id(&asked.name).is_some());
-                    }
-                }
-                break search.end()?;
-            };
-            let Some(head) = self.head(backup).await? else {
-                damaged_ms.push(backup.cut_ms);
-                continue;
-            };
-            if let Some(work) = search.see(backup, Held::of(&head, &asked.name))? {
-                break work;
-            }
+        let chosen = match self.choose(&image, asked).await? {
+            Choice::Restore(chosen) => chosen,
+            Choice::Done(backup) => return Ok(restored(Change::None, backup)),
         };
-        let (Work::Create(backup) | Work::InPlace(backup) | Work::Done(backup)) = work;
-        damaged_ms.retain(|cut_ms| *cut_ms > backup.cut_ms);
-        if matches!(work, Work::Done(_)) {
-            return Ok(Restored { damaged_ms, ..restored(Change::None, backup) });
-        }
-
-        let chosen = self.chosen(backup, &asked.name).await?;
+        let backup = chosen.backup;
         if !self.may_read(&image, &chosen, &asked.name) {
             return Err(RestoreError::NotReadThen(backup.cut_ms));
         }
-        let outcome = match work {
-            Work::Create(_) => self.create(asked, &chosen).await?,
-            _ => self.in_place(asked, &chosen).await?,
-        };
+        let outcome = self.create(asked, &chosen).await?;
         tracing::info!(topic = asked.target(), from = asked.name, backup = %super::time(backup.cut_ms), "a topic was restored");
         // The driver may have decided to delete the backup before it learnt that it is borrowed.
-        let has_expired = self.backups().await.is_ok_and(|kept| !kept.contains(&backup));
-        let older = timeout(HINT_PATIENCE, self.older_backup(backups, &asked.name, &chosen)).await;
-        Ok(Restored { damaged_ms, has_expired, older_backup_ms: older.ok().flatten(), ..outcome })
+        let has_expired = self.objects().heads().await.is_ok_and(|kept| !kept.contains(&backup.into()));
+        Ok(Restored { damaged_ms: chosen.damaged_ms, has_expired, ..outcome })
+    }
+
+    /// The objects are read once, so they stay out of the cache.
+    fn objects(&self) -> Objects<'_> {
+        Objects::new(objects::Access::Stores(&self.tiering), self.node.controller.cluster_id())
     }
 
     /// ACLs go by name, and the name may have been another owner's. So a topic that is gone needs Read in its backup too.
@@ -175,49 +154,31 @@ impl Restorer {
         }
     }
 
-    async fn chosen(&self, backup: BackupId, name: &str) -> Result<Chosen, RestoreError> {
-        let head = self.head(backup).await?.ok_or(RestoreError::BackupGone(backup.cut_ms))?;
-        let held = Held::of(&head, name).ok_or(RestoreError::BackupGone(backup.cut_ms))?;
-        Ok(Chosen { backup, head, held })
-    }
-
-    /// The time of the newest of `backups` that has records under `name` which the chosen one lacks.
-    async fn older_backup(&self, backups: Vec<BackupId>, name: &str, chosen: &Chosen) -> Option<i64> {
-        for backup in backups.into_iter().rev() {
-            let held = self.head(backup).await.ok()?.and_then(|head| Held::of(&head, name));
-            if held.is_some_and(|held| held.adds_to(&chosen.held)) {
-                return Some(backup.cut_ms);
-            }
-        }
-        None
-    }
-
     async fn coverage(&self, mut topics: Vec<String>) -> Result<Option<Coverage>, RestoreError> {
         let image = self.node.image();
         if !image.has_backup_history() || self.tiering.store.standing() == Standing::ReadOnly {
             return Ok(None);
         }
-        for backup in self.backups().await?.into_iter().rev() {
-            let Some(head) = self.head(backup).await? else { continue };
-            topics.retain(|name| {
-                let held = Held::of(&head, name).filter(|held| image.topic_id(name) == Some(held.topic_id));
-                !is_internal(name) && held.is_some_and(|held| held.has_records() && held.withheld.is_empty())
-            });
-            return Ok(Some(Coverage { backup_ms: backup.cut_ms, topics }));
-        }
-        Ok(None)
-    }
-
-    /// A head; `None` if it is damaged, or has expired since the listing.
-    async fn head(&self, backup: BackupId) -> Result<Option<Head>, RestoreError> {
-        match self.read_head(backup).await {
-            Err(RestoreError::Store(error)) if is_lost(&error) => Ok(None),
-            outcome => outcome.map(Some),
-        }
+        let mut heads = match self.heads(None).await {
+            Err(RestoreError::NoBackup) => return Ok(None),
+            heads => heads?,
+        };
+        let Some((backup, head)) = heads.next().await? else { return Ok(None) };
+        topics.retain(|name| {
+            let held = Held::of(&head, name).filter(|held| image.topic_id(name) == Some(held.topic_id));
+            !is_internal(name) && held.is_some_and(|held| held.has_records() && held.withheld.is_empty())
+        });
+        Ok(Some(Coverage { backup_ms: backup.cut_ms, topics }))
     }
 
     async fn submit<R: Request>(&self, request: R) -> Result<R::Answer, RestoreError> {
         self.node.submit(request).await.map_err(RestoreError::NoController)
+    }
+}
+
+impl Chosen {
+    fn is_tiered(&self) -> bool {
+        self.head.image.topic(self.held.topic_id).is_some_and(|topic| self.head.image.is_tiered(&topic.name))
     }
 }
 
@@ -241,7 +202,7 @@ fn restored(change: Change, backup: BackupId) -> Restored {
         expiring_offsets: 0,
         former_defaults: Vec::new(),
         damaged_ms: Vec::new(),
-        older_backup_ms: None,
+        
         has_expired: false,
     }
 }

@@ -40,6 +40,9 @@ async fn answer(call: &PrivateCall, copies: &Copies, request: TopicRestoreReques
             let origin = image.topic_id(topic).and_then(|topic_id| image.bucket().origin(topic_id));
             describe(&origin.map_or_else(|| topic.clone(), |origin| origin.name.to_string()))?;
         }
+        TopicRestoreRequest::OffsetsOfGroup { group, .. } => {
+            call.authorise_on(Operation::Describe, Resource::Group(group))?;
+        }
         TopicRestoreRequest::Coverage { topics } => topics.iter().try_for_each(describe)?,
     }
     let Some(backups) = copies.backups.get() else {
@@ -54,6 +57,9 @@ async fn answer(call: &PrivateCall, copies: &Copies, request: TopicRestoreReques
         let all = offsets.groups.len();
         offsets.groups.retain(|(group, _)| call.allows(Operation::Describe, Resource::Group(group)));
         offsets.hidden = all - offsets.groups.len();
+    }
+    if let TopicRestoreAnswer::OffsetsOfGroup(offsets) = &mut answer {
+        offsets.topics.retain(|(topic, _)| is_operator || call.allows(Operation::Describe, Resource::Topic(topic)));
     }
     if let Some(change) = change {
         call.access().note_change(|| change);

@@ -145,7 +145,7 @@ impl Collector for Gathered {
         }
         relay::encode(&mut encoder, &self.exposition.broker)?;
         let Broker { partitions, logs, durability, .. } = &*self.exposition.broker;
-        scrub::encode(&mut encoder, &self.exposition.copies.scrub_figures, durability.tiering().is_some())?;
+        scrub::encode(&mut encoder, &self.exposition.copies)?;
         validation::encode(&mut encoder, &self.exposition.broker.validation.figures, self.detail)?;
         zones::encode(&mut encoder, &self.exposition.broker.zones)?;
         if let Some(links) = self.exposition.copies.links.get() {

@@ -63,11 +63,11 @@ impl Merges {
     }
 
     pub(super) async fn run(&mut self, round: &mut Round<'_>) -> Result<(), SpliceError> {
-        let due = self.due(round.tiering.node.image().bucket());
+        let due = self.due(&round.tiering.logs());
         let mut due = due.chunks(PARALLEL_LOGS).peekable();
         let mut parts = 0;
         while due.peek().is_some() && parts < MAX_PARTS && round.may_continue() {
-            let image = round.tiering.node.image();
+            let image = round.tiering.logs();
             let mut batch = Batch::default();
             while !round.is_full(batch.bytes, batch.parts)
                 && round.may_continue()
@@ -76,7 +76,7 @@ impl Merges {
                 let mut searches = Vec::new();
                 for &key in keys {
                     let Some((pointer, limits)) = round.log(&image, key) else { continue };
-                    let search = Search { loader: &round.tiering.upkeep, image: image.bucket(), key, pointer, limits };
+                    let search = Search { loader: &round.tiering.upkeep, image: &image, key, pointer, limits };
                     searches.push(search.run(self.cursors.get(&key).copied().unwrap_or_default()));
                 }
                 self.last = keys.last().copied();

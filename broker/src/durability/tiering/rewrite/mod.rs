@@ -21,14 +21,14 @@ use ahash::AHashSet;
 use tokio::time::Instant;
 use weir_config::in_metadata::topic_config;
 use weir_config::key;
-use weir_controller::image::MetadataImage;
+use weir_controller::image::BucketImage;
 use weir_controller::record::BucketPointer;
 use weir_protocol::bucket::ObjectId;
 use weir_protocol::clock::now_ms;
 
 use super::splice::{Edit, SpliceError};
 use super::sweep::{Sparse, contents, survey};
-use super::{Tiering, is_of_object};
+use super::{Tiering, copy_key, is_of_object};
 use crate::partition::PartitionKey;
 use batch::{Batch, Move};
 use merges::Merges;
@@ -90,17 +90,20 @@ impl Round<'_> {
         is_allowed && self.rate() > 0 && Instant::now() < self.deadline
     }
 
-    /// The pointer and the limits of a partition, unless it is not tiered: the pointers of a restore name no parts.
-    fn log(&self, image: &MetadataImage, key: PartitionKey) -> Option<(BucketPointer, Limits)> {
-        let topic = image.topic(key.0).filter(|topic| image.is_tiered(&topic.name))?;
-        let config = topic_config(self.tiering.node.id(), &self.tiering.node.settings, image, &topic.name);
-        Some((*image.bucket().pointer(key.0, key.1)?, Limits::new(&config.log, now_ms())))
+    /// The pointer and the limits of one of the `logs`. `None` for a restored partition that is not tiered, whose pointer only
+    /// borrows the parts of a backup.
+    fn log(&self, logs: &BucketImage, key: PartitionKey) -> Option<(BucketPointer, Limits)> {
+        let image = self.tiering.node.image();
+        let tiered = image.topic(key.0).filter(|topic| image.is_tiered(&topic.name));
+        let topic = tiered.or_else(|| image.topic(copy_key(key).0))?;
+        let config = topic_config(self.tiering.node.id(), &self.tiering.node.settings, &image, &topic.name);
+        Some((*logs.pointer(key.0, key.1)?, Limits::new(&config.log, now_ms())))
     }
 
     /// Writes the manifests of idle partitions again, so that they keep no object of outdated ones.
     async fn move_manifests(&self, objects: &AHashSet<ObjectId>) {
-        let image = self.tiering.node.image();
-        let mut idle: Vec<_> = image.bucket().pointers().map(|(key, pointer)| (key, *pointer)).collect();
+        let image = self.tiering.logs();
+        let mut idle: Vec<_> = image.pointers().map(|(key, pointer)| (key, *pointer)).collect();
         idle.retain(|(key, pointer)| {
             pointer.end.manifest.is_some_and(|at| objects.contains(&at.object)) && self.log(&image, *key).is_some()
         });
@@ -114,7 +117,7 @@ impl Round<'_> {
     /// Moves the live parts and pages out of objects.
     async fn empty_objects(&mut self, mut sparse: &[Sparse], merges: &mut Merges) -> Result<(), SpliceError> {
         while !sparse.is_empty() && self.may_continue() {
-            let image = self.tiering.node.image();
+            let image = self.tiering.logs();
             let mut logs = BTreeMap::new();
             let mut moved = BTreeMap::<PartitionKey, Vec<_>>::new();
             let (mut bytes, mut count) = (0, 0);
@@ -127,7 +130,7 @@ impl Round<'_> {
                     Err(error) if is_of_object(&error) => continue,
                     read => read?,
                 };
-                let reached = survey(self.tiering, image.bucket(), object, &contents, true).await?.reached;
+                let reached = survey(self.tiering, &image, object, &contents, true).await?.reached;
                 let lasts = reached.iter().any(|it| {
                     let log = *logs.entry(it.key).or_insert_with(|| self.log(&image, it.key));
                     log.is_some_and(|(_, limits)| !limits.expires_soon(&it.entry))

@@ -2,7 +2,7 @@
 //!
 //! A note only spares requests. No object is deleted without a fresh examination, so a wrong note can only delay that.
 
-use ahash::AHashMap;
+use ahash::{AHashMap, AHashSet};
 use weir_bucket::layout::Contained;
 use weir_controller::image::BucketImage;
 use weir_protocol::bucket::ObjectId;
@@ -24,6 +24,10 @@ const STALE_SHARE: usize = 64;
 
 /// Objects that are less than half dead are rewritten once all dead bytes exceed this share of the live ones.
 const MAX_DEAD_PERCENT: u64 = 20;
+
+/// The most live bytes that move after one sweep only so that the dead parts of copies leave the bucket. Those have the records
+/// that trims and tombstones have erased.
+const MAX_ERASING_BYTES: u64 = 256 << 20;
 
 /// The images by which a sweep judges.
 pub(super) struct Judges<'a> {
@@ -67,6 +71,7 @@ pub(super) struct Live {
     /// The sweep that has measured it.
     measured: u32,
     holds_deleted: bool,
+    holds_dead_copy: bool,
     has_parts: bool,
     /// Whether more of it may be dead by now.
     is_stale: bool,
@@ -82,6 +87,7 @@ impl Note {
             dead_bytes: survey.dead_bytes,
             measured: sweep,
             holds_deleted: survey.holds_deleted,
+            holds_dead_copy: survey.holds_dead_copy,
             has_parts: contents.iter().any(|it| it.level == 0),
             is_stale: survey.is_estimate,
         })
@@ -114,7 +120,10 @@ impl Ledger {
         for ((topic, partition), pointer) in before.pointers() {
             match now.pointer(topic, partition) {
                 None => deleted |= bit(topic),
-                Some(it) if it.start.offset != pointer.start.offset => trimmed |= bit(topic),
+                // The copy of a compacted log may begin again at the same offset.
+                Some(it) if (it.start.offset, it.start.bytes) != (pointer.start.offset, pointer.start.bytes) => {
+                    trimmed |= bit(topic);
+                }
                 Some(_) => {}
             }
         }
@@ -196,7 +205,9 @@ impl Ledger {
 
     /// The objects to rewrite: those with deleted records first, and otherwise in the order in which they were written.
     pub(super) fn sparse(&self) -> Vec<Sparse> {
-        let (mut sparse, mut optional) = (Vec::new(), Vec::new());
+        let mut sparse = Vec::new();
+        let mut optional = Vec::new();
+        let mut erasing = Vec::new();
         let (mut live_bytes, mut dead_bytes) = (0_u64, 0_u64);
         for (&object, note) in &self.notes {
             let Note::Live(live) = note else { continue };
@@ -206,6 +217,9 @@ impl Ledger {
                 continue;
             }
             dead_bytes += u64::from(live.dead_bytes);
+            if live.holds_dead_copy {
+                erasing.push((live.live_bytes, object));
+            }
             // Copying costs at most eight times what it frees.
             if live.has_parts && live.dead_bytes > live.live_bytes / 8 {
                 optional.push((u64::from(live.live_bytes) * 100 / u64::from(live.dead_bytes), object, live.dead_bytes));
@@ -219,6 +233,15 @@ impl Ledger {
             dead_bytes -= u64::from(dead);
             sparse.push(Sparse { object, holds_deleted: false });
         }
+        erasing.sort_unstable();
+        let mut moved_bytes = 0;
+        erasing.retain(|(live, _)| {
+            moved_bytes += u64::from(*live);
+            moved_bytes <= MAX_ERASING_BYTES
+        });
+        let erasing: AHashSet<_> = erasing.into_iter().map(|(_, object)| object).collect();
+        sparse.retain(|it| !erasing.contains(&it.object));
+        sparse.extend(erasing.into_iter().map(|object| Sparse { object, holds_deleted: true }));
         sparse.sort_unstable_by_key(|it| (!it.holds_deleted, it.object));
         sparse
     }

@@ -124,7 +124,7 @@ impl Tiering {
     async fn space(&self, data: Totals, manifests: Totals, kept_bytes: Option<u64>) -> Result<Space, BucketError> {
         let backups = listing::totals(self, &format!("{}/backups", self.node.controller.cluster_id())).await?;
         let stored_bytes = data.bytes + manifests.bytes;
-        let live_bytes = self.node.image().bucket().pointers().map(|(_, pointer)| pointer.size_bytes()).sum();
+        let live_bytes = self.logs().pointers().map(|(_, pointer)| pointer.size_bytes()).sum();
         Ok(Space {
             measured_ms: now_ms(),
             objects: data.objects + manifests.objects,
@@ -142,9 +142,9 @@ impl Tiering {
 
 impl Sweeper {
     async fn sweep(&mut self, tiering: &Tiering, reach: &Reach, latest: &Reach) -> Result<(), BucketError> {
-        let image = tiering.node.image();
+        let logs = tiering.logs();
         let earlier = [&reach.present].into_iter().chain(&reach.kept).chain(&latest.kept).collect();
-        let judges = Judges { now: image.bucket(), earlier, is_held: !tiering.may_delete() };
+        let judges = Judges { now: &logs, earlier, is_held: !tiering.may_delete() };
         self.ledger.follow(judges.now);
         let (manifests, kept_bytes) = self.sweep_manifests(tiering, &judges).await?;
         let data = self.sweep_data(tiering, &judges).await?;

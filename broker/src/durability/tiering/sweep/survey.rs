@@ -47,6 +47,8 @@ pub(in crate::durability::tiering) struct Survey {
     pub(super) dead_bytes: u32,
     /// Whether it holds records of a topic that was deleted, or is no longer tiered.
     pub(super) holds_deleted: bool,
+    /// Whether it holds records that a backup's copy no longer has.
+    pub(super) holds_dead_copy: bool,
     /// Whether some parts count as live only because they have not expired.
     pub(super) is_estimate: bool,
 }
@@ -111,7 +113,10 @@ pub(in crate::durability::tiering) async fn survey(
         }
         let sum = if is_live { &mut survey.live_bytes } else { &mut survey.dead_bytes };
         *sum = sum.saturating_add(item.length);
-        survey.holds_deleted |= !is_live && item.level == 0 && image.pointer(item.topic_id, item.partition).is_none();
+        if !is_live && item.level == 0 {
+            survey.holds_deleted |= image.pointer(item.topic_id, item.partition).is_none();
+            survey.holds_dead_copy |= tiering.copy((item.topic_id, item.partition)).is_some();
+        }
     }
     Ok(survey)
 }

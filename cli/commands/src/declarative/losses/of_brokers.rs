@@ -57,7 +57,11 @@ impl Brokers {
     /// Whether backups cover a topic with these `settings`, and no longer after the `changes`.
     pub(super) fn may_end_backups(&self, settings: &[Setting], changes: &Changes) -> bool {
         let ends = |of_all| is_backed_up(settings, &Changes::new(), of_all) && !is_backed_up(settings, changes, of_all);
-        self.may_have("bucket.url") && (ends(self.may_have(BACKUP_ALL)) || self.0.is_empty() && ends(false))
+        let has_all = |settings: &Vec<Setting>| {
+            !find(settings, BACKUP_ALL).and_then(|it| it.value.as_deref()).is_some_and(is_off)
+        };
+        let of_all = self.0.is_empty() || self.0.iter().any(has_all);
+        self.may_have("bucket.url") && (ends(of_all) || self.0.is_empty() && ends(false))
     }
 
     /// Adds a loss to the deletion of each grant after which no ACL covers its resource.

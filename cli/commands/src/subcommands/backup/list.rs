@@ -6,7 +6,7 @@ use serde_json::json;
 use weir_admin::text::quantity::rough_duration;
 use weir_admin::text::timestamp;
 use weir_client::Client;
-use weir_private::backups::{BackupAnswer, BackupList, BackupRequest, KeptFor, ListedBackup};
+use weir_private::backups::{BackupAnswer, BackupList, BackupRequest, ListedBackup};
 use weir_protocol::clock;
 
 use crate::connection::backups::{ask, other_answer};
@@ -23,7 +23,8 @@ pub(super) async fn run(client: &Client, format: Format) -> Result<(), CommandEr
         return output::print(&screen(&list, clock::now_ms()));
     }
     let BackupList { backups, retention_ms, topics_without_copy, problem } = list;
-    let backups = backups.iter().map(|ListedBackup { cut_ms, generation, head_bytes, kept_for }| {
+    let backups = backups.iter().map(|ListedBackup { cut_ms, generation, head_bytes, is_requested }| {
+ let kept_for = is_requested.then_some("request");
         let time = timestamp::format(*cut_ms);
         json!({ "time": time, "time_ms": cut_ms, "generation": generation, "head_bytes": head_bytes, "kept_for": kept_for })
     });
@@ -38,12 +39,7 @@ pub(super) async fn run(client: &Client, format: Format) -> Result<(), CommandEr
 fn screen(list: &BackupList, now_ms: i64) -> String {
     let span = |ms: i64| rough_duration(Duration::from_millis(ms.max(0).unsigned_abs()));
     let row = |backup: &ListedBackup| {
-        let note = match backup.kept_for {
-            Some(KeptFor::Request) => "made on request",
-            Some(KeptFor::Deletion) => "the last before a topic's records were deleted",
-            Some(KeptFor::Trim) => "the last before a trim or a shorter retention",
-            None => "",
-        };
+        let note = if backup.is_requested { "made on request" } else { "" };
         [timestamp::format(backup.cut_ms), span(now_ms - backup.cut_ms), backup.generation.to_string(), note.to_owned()]
     };
     let mut paragraphs = vec![if list.backups.is_empty() {

@@ -48,8 +48,7 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
 fn without_copy(topics: &[String]) -> Option<String> {
     (!topics.is_empty()).then(|| {
         format!(
-            "Topics without a copy, whose records a restore lacks unless tiering has uploaded them: {}\n\
-             `weir config set brokers bucket.backup.all.topics=true` covers every topic that does not opt out.",
+            "Topics without a copy, whose records a restore lacks unless tiering has uploaded them: {}",
             topics.join(", ")
         )
     })

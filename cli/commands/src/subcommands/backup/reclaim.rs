@@ -75,8 +75,9 @@ fn unchanged(format: Format) -> Result<(), CommandError> {
 fn consequences(Reclaimed { cause, foreign_cut_ms, ahead, retention_ms }: &Reclaimed) -> String {
     let Some(cut_ms) = foreign_cut_ms else {
         return format!(
-            "{cause}.\nAfter a reclaim the cluster writes to this bucket. Records in objects that it lacks stay unreadable, so \
-             first make sure that it is the right bucket, and that every broker has it mounted."
+            "{cause}.\nAfter a reclaim the cluster writes to this bucket, and any other cluster that uses it stops its backups. \
+             Records in objects that it lacks stay unreadable, so first make sure that it is the right bucket, and that every \
+             broker has it mounted."
         );
     };
     let time = timestamp::format(*cut_ms);

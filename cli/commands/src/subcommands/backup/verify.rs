@@ -28,7 +28,8 @@ pub(super) struct Arguments {
 pub(super) async fn run(client: &Client, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let cluster = client.ask_any(&DescribeClusterRequest::default()).await;
     let cluster = cluster.map_err(|error| CommandError::client("find a broker", error))?;
-    let broker = cluster.brokers.first().map_or(BrokerId::NONE, |broker| BrokerId(broker.broker_id.0));
+    // That broker makes the backups, and so can copy a damaged log again.
+    let broker = cluster.brokers.iter().map(|broker| BrokerId(broker.broker_id.0)).min().unwrap_or(BrokerId::NONE);
     let Answer { backup_ms, read_bytes, lost, recovered, .. } =
         lost::run(client, broker, Task::Verify { at_ms: arguments.at }).await?;
     let time = timestamp::format(backup_ms.unwrap_or_default());

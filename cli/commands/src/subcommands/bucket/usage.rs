@@ -64,7 +64,7 @@ impl Report {
     fn screen(&self, now_ms: i64) -> String {
         let Space { measured_ms, objects, stored_bytes, live_bytes, kept_bytes, backup_bytes } = self.space;
         let size = |bytes: u64| Resource::DiskBytes.figure(bytes as f64).to_string();
-        let mut stored = format!("data and manifests of tiered topics, in {}", counted(objects as usize, "object"));
+        let mut stored = format!("records of tiered topics and of backups, in {}", counted(objects as usize, "object"));
         if live_bytes > 0 {
             stored += &format!("; {:.2} times the live bytes", stored_bytes as f64 / live_bytes as f64);
         }
@@ -76,7 +76,7 @@ impl Report {
             ["stored".to_owned(), size(stored_bytes), stored],
             ["live".to_owned(), size(live_bytes), "their records that have not expired".to_owned()],
             ["kept".to_owned(), output::or_dash(kept_bytes.map(size)), kept.to_owned()],
-            ["backups".to_owned(), size(backup_bytes), "the backups' own objects, in addition".to_owned()],
+            ["backups".to_owned(), size(backup_bytes), "the backups' metadata, in addition".to_owned()],
         ];
         let age = Duration::from_millis(now_ms.saturating_sub(measured_ms).try_into().unwrap_or(0));
         let time = if age < FRESH { String::new() } else { format!(", measured {} ago", rough_duration(age)) };

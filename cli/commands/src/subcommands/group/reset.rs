@@ -6,14 +6,16 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
 use serde::Serialize;
+use weir_admin::brokers::Unanswered;
 use weir_admin::groups::reset::{self, CommitError};
 use weir_admin::groups::target::{Target, TargetError};
 use weir_admin::log_position::LogPosition;
 use weir_admin::text::nearest::did_you_mean;
-use weir_admin::text::quantity;
+use weir_admin::text::{quantity, timestamp};
+use weir_admin::topics::restore;
 use weir_client::{Admin, CommittedOffsets};
 use weir_protocol::clock;
-use weir_protocol::ids::TopicPartition;
+use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
 use super::offsets_file::OffsetsFile;
 use super::topic_partitions::TopicPartitions;
@@ -21,6 +23,7 @@ use super::{lookup, offsets_file};
 use crate::admin::topic_lookup;
 use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
+use crate::input::backup_time;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
 use weir_private::groups::SHARE;
@@ -31,8 +34,9 @@ use weir_private::groups::SHARE;
     "weir group reset billing --topic orders --to earliest",
     "weir group reset billing --topic orders --to earliest --execute",
     "weir group reset billing --all-topics --by-duration 2h --execute",
+    "weir group reset billing --from-backup 2h --execute",
 ])]
-#[command(group(ArgGroup::new("target").required(true).args(["to", "by_duration", "shift", "from_file"])))]
+#[command(group(ArgGroup::new("target").required(true).args(["to", "by_duration", "shift", "from_file", "from_backup"])))]
 pub(super) struct Arguments {
     /// The group, which may be a new one.
     #[arg(add = candidates::groups())]
@@ -51,8 +55,13 @@ pub(super) struct Arguments {
     /// Continue at the offsets in this file, with lines of topic,partition,offset.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["topics", "all_topics"])]
     from_file: Option<PathBuf>,
+    /// Continue at the offsets that the group had in the newest backup of this time or before: a time such as
+    /// 2026-01-02T03:04:05Z, or an age such as 2h.
+    #[arg(long, value_name = "TIME", value_parser = backup_time::parse, conflicts_with_all = ["topics", "all_topics"])]
+    from_backup: Option<i64>,
     /// Only in this topic, or in some of its partitions; may be given many times.
-    #[arg(long = "topic", value_name = "TOPIC[:0,2]", required_unless_present_any = ["all_topics", "from_file"],
+    #[arg(long = "topic", value_name = "TOPIC[:0,2]", 
+          required_unless_present_any = ["all_topics", "from_file", "from_backup"],
           add = candidates::topics())]
     topics: Vec<TopicPartitions>,
     /// In all topics in which the group has committed offsets.
@@ -101,9 +110,39 @@ impl Failure for NoOffsets {
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("cannot read the offsets of group {group} from a backup: {source}")]
+struct NotInBackup {
+    group: String,
+    source: Unanswered,
+}
+
+impl Failure for NotInBackup {
+    fn hint(&self) -> Option<String> {
+        Some("`weir backup list` shows the times of the backups".to_owned())
+    }
+}
+
+/// The offsets that a group had in a backup.
+async fn in_backup(admin: &Admin, group: &str, at_ms: i64) -> Result<CommittedOffsets, NotInBackup> {
+    let found = restore::offsets_of_group(admin.client(), group, at_ms).await;
+    let found = found.map_err(|source| NotInBackup { group: group.to_owned(), source })?;
+    output::remark(&format!("the new offsets are those of the backup of {}", timestamp::format(found.backup_ms)));
+    let mut offsets = CommittedOffsets::new();
+    for (topic, committed) in &found.topics {
+        offsets.extend(
+            committed.iter().map(|it| (TopicPartition::new(&**topic, PartitionIndex(it.partition)), it.offset)),
+        );
+    }
+    Ok(offsets)
+}
+
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let name = &arguments.name;
-    let target = arguments.target()?;
+    let target = match arguments.from_backup {
+        Some(at_ms) => Target::Offsets(in_backup(admin, name, at_ms).await?),
+        None => arguments.target()?,
+    };
     let is_share = match lookup::find(admin, name).await? {
         Some(group) if !group.members.is_empty() => return Err(lookup::in_use(admin, name).await),
         Some(group) => group.group_type == SHARE,
@@ -244,6 +283,7 @@ mod tests {
             "g --to earliest --shift 1 --topic t",
             "g --to earliest --topic t --all-topics",
             "g --from-file f --topic t",
+            "g --from-backup 2h --topic t",
         ];
         for line in wrong {
             assert!(parse(line).is_err(), "{line}");

@@ -40,7 +40,7 @@ pub(super) struct Arguments {
     /// The topic's name in the backup.
     name: String,
     /// Use the newest backup of this time or before: a time such as 2026-01-02T03:04:05Z, or an age such as 2h. By
-    /// default it is the newest backup that has the missing records.
+    /// default it is the newest backup that has a deleted topic of this name.
     #[arg(long, value_name = "TIME", value_parser = backup_time::parse)]
     at: Option<i64>,
     /// Restore it as a new topic of this name.
@@ -115,10 +115,8 @@ pub(super) async fn run(admin: &Admin, arguments: Arguments, format: Format) -> 
         missing: restored.missing,
         groups: Vec::new(),
     };
-    if report.change != Change::InPlace {
-        until_usable(admin, &report.topic).await;
-        restore_groups(admin, &mut report).await;
-    }
+    until_usable(admin, &report.topic).await;
+    restore_groups(admin, &mut report).await;
     if !is_served(admin, &report).await {
         let note = "not every partition serves these offsets yet; `weir topic offsets` and `weir health` show more";
         report.notes.push(note.to_owned());
@@ -253,9 +251,6 @@ fn notes(restored: &Restored) -> Vec<String> {
     }
     for (name, value) in &restored.former_defaults {
         notes.push(format!("the topic has {name}={value}, which was the brokers' default at that backup"));
-    }
-    if let Some(older_ms) = restored.older_backup_ms {
-        notes.push(format!("an older backup has other records under this name: --at {}", timestamp::format(older_ms)));
     }
     if restored.has_expired {
         notes
