@@ -58,7 +58,10 @@ def test_deleted_records_are_neither_left_to_read_nor_the_time_lag(laptop):
     assert visitor.act(f"topics/{topic}/trim", before=4, sure=True).status == 200
     eventually(lambda: visitor.get(f"groups/{group}").facts["Time lag"].startswith("1h"))
     for said in (visitor.get(f"groups/{group}"), laptop.weir("group", "describe", group)):
-        assert "a lag of 4 offsets" in said and "left to read" not in said
+        assert "has missed up to 3 records" in said and "left to read" not in said
+    assert [it["Verdict"].startswith("missed records") for it in visitor.get("groups", q=group).rows("groups")] == [True]
+    eventually(lambda: f"whose unread records were deleted: {group}" in visitor.get(""))
+    laptop.weir("group", "delete", group)
 
 
 @pytest.mark.parametrize(("codec", "hours"), [("none", [9, 5, 1]), ("zstd", [1, 5, 9])])

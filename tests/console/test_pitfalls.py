@@ -110,6 +110,7 @@ def test_a_group_whose_offset_lies_outside_the_log_is_told_so(laptop):
     commit(laptop, group, topic, [1])
     visitor.act(f"topics/{topic}/trim", before=3, sure=True)
     eventually(lambda: f"offset 1 in {topic}-0, whose records before 3 are deleted" in visitor.get(f"groups/{group}"))
+    laptop.weir("group", "delete", group)
 
 
 def test_the_page_of_a_missing_record_names_the_cause(laptop):

@@ -1,4 +1,4 @@
-//! The two facts about a partition from which lag is counted: its end, and the next record from an offset on.
+//! The facts about a partition from which lag is counted: its start, its end, and the next record from an offset on.
 
 use std::time::Duration;
 
@@ -38,6 +38,11 @@ impl Partition {
             Role::Idle | Role::Follower => false,
         });
         is_certain?.then(|| readable_end_of(&log, isolation))
+    }
+
+    /// The log start that clients see, over disk and bucket. It opens no log, and waits for no disk.
+    pub(crate) fn surveyed_start(&self) -> Option<Offset> {
+        self.opened_log().map(|log| self.visible_start(&log))
     }
 
     /// The next record that a consumer gets from `offset` on. May wait for the disk.

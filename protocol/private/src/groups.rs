@@ -17,6 +17,9 @@ pub const BOOKMARK_SUFFIX: &str = ".redrive";
 /// The same for the dead letters that go back to a topic, behind that topic's name.
 pub const TOPIC_BOOKMARK_SUFFIX: &str = ".topic.redrive";
 
+/// The prefix of the group that a console consumer makes up for one run.
+pub const THROWAWAY_PREFIX: &str = "console-consumer-";
+
 /// The time from which a wait, or the age of an unread record, is worth a verdict. Consumers commit every 5 s by default.
 pub const LONG_MS: u64 = 60_000;
 
@@ -30,6 +33,9 @@ pub struct Groups {
     /// Only the groups with members, and these.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_members_or: Option<Vec<String>>,
+    /// Adds to `with_members_or` the groups with [`TopicLag::missed`]. The broker then looks at the offsets of every group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub or_with_missed: bool,
     /// Only the share groups.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_queues: bool,
@@ -103,6 +109,22 @@ pub struct TopicLag {
     /// The first partition whose committed offset is beyond its end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub beyond_end: Option<i32>,
+    /// The records that were deleted before the group had committed past them. A share group counts its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missed: Option<Missed>,
+}
+
+/// The offsets between a group's committed offsets and the log starts of a topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Missed {
+    /// Their number, over all partitions.
+    pub offsets: u64,
+    /// The first partition that has some.
+    pub partition: i32,
+    /// The committed offset there.
+    pub committed: i64,
+    /// The log start offset there.
+    pub start: i64,
 }
 
 /// The progress of a group in a partition, as its coordinator has observed it. The durations are measured by the coordinator's

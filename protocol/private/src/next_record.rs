@@ -1,7 +1,7 @@
 //! A tagged field of ListOffsets (KIP-482) that asks a leader for the next record from an offset on. Lag is counted from it.
 //!
 //! In the request it holds an offset for each partition, in the order of the partitions, or -1 for none. In the answer it holds
-//! a [`NextRecord`] for each. All are int64. Apache Kafka ignores the field.
+//! a [`NextRecord`] for each, and then the log start offset of each, or -1. All are int64. Apache Kafka ignores the field.
 
 use bytes::Bytes;
 

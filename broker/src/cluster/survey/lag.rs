@@ -7,10 +7,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ahash::{AHashMap, AHashSet};
+use weir_config::in_metadata::is_repartition;
 use weir_controller::image::{MetadataImage, Topic};
 use weir_coordinator::group::GroupId;
 use weir_coordinator::share::Progress;
-use weir_private::groups::PartitionLag;
+use weir_private::groups::{Missed, PartitionLag};
 use weir_private::next_record::NextRecord;
 use weir_private::share::Backlog;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex};
@@ -72,7 +73,7 @@ pub struct GroupLag {
     pub partitions: Vec<PartitionLag>,
 }
 
-/// A question to the leader of a partition: where does it end, and when was the record at `committed` written? The second
+/// A question to the leader of a partition: where does it start and end, and when was the record at `committed` written? The second
 /// part is left out if `committed` is `NONE`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Question {
@@ -85,6 +86,7 @@ pub(crate) struct Question {
 /// The answer to a question, as far as the leader has one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Answer {
+    pub(crate) start: Option<Offset>,
     pub(crate) end: Option<Offset>,
     pub(crate) next: NextRecord,
 }
@@ -95,6 +97,8 @@ pub(super) struct Known {
     ends: AHashMap<(PartitionKey, Isolation), Offset>,
     /// The ends that were told in this survey, and so after its offsets were read.
     fresh_ends: AHashSet<(PartitionKey, Isolation)>,
+    /// The log starts that were told in this survey. An undo lowers a start, so no earlier one counts.
+    starts: AHashMap<PartitionKey, Offset>,
     /// The times of the records at committed offsets.
     times_ms: AHashMap<(PartitionKey, Offset), i64>,
     /// The moment at which all of them were last requested, by the tracker's clock.
@@ -157,6 +161,7 @@ impl Known {
         if let Some(end) = answer.end {
             self.ends.insert((question.partition, question.isolation), end);
             self.fresh_ends.insert((question.partition, question.isolation));
+            self.starts.extend(answer.start.map(|start| (question.partition, start)));
         }
         let position = (question.partition, question.committed);
         match answer.next {
@@ -192,6 +197,22 @@ impl Known {
             let end = *self.ends.get(&key)?;
             (offset > end && self.fresh_ends.contains(&key)).then_some(partition.1.get())
         })
+    }
+
+    /// The offsets that were deleted before the group had committed past them.
+    pub(super) fn missed(&self, committed: &Committed) -> Option<Missed> {
+        // Kafka Streams trims such a topic right after each commit, which a survey may not have seen.
+        if committed.is_share_group || is_repartition(&committed.topic.name) {
+            return None;
+        }
+        let of_partitions = committed.positions().filter_map(|(partition, offset)| {
+            let start = self.starts.get(&partition)?.get();
+            let unread = self.markers_until.get(&(partition, offset)).map_or(offset, |end| offset.max(*end));
+            // A single offset may have been the marker behind the last record that the group has read.
+            let offsets = u64::try_from(start - unread.get()).ok().filter(|offsets| *offsets > 1)?;
+            Some(Missed { offsets, partition: partition.1.get(), committed: offset.get(), start })
+        });
+        of_partitions.reduce(|first, other| Missed { offsets: first.offsets + other.offsets, ..first })
     }
 
     /// The lag of a group in each partition of a topic.
@@ -289,7 +310,7 @@ mod tests {
     }
 
     fn answer(end: i64, time_ms: Option<i64>) -> Answer {
-        Answer { end: Some(Offset(end)), next: time_ms.map_or(NextRecord::Unknown, NextRecord::At) }
+        Answer { start: None, end: Some(Offset(end)), next: time_ms.map_or(NextRecord::Unknown, NextRecord::At) }
     }
 
     fn lag(known: &Known, offsets: &[i64]) -> Option<(u64, Option<u64>)> {
@@ -311,7 +332,7 @@ mod tests {
     #[test]
     fn markers_at_the_end_are_no_lag_until_a_record_follows_them() {
         let mut known = Known::default();
-        known.learn(question(0, 3), Answer { end: Some(Offset(5)), next: NextRecord::OnlyMarkers });
+        known.learn(question(0, 3), Answer { next: NextRecord::OnlyMarkers, ..answer(5, None) });
         assert_eq!(lag(&known.about(&[committed(&[3])]), &[3]), Some((0, Some(0))));
         known.learn(question(0, 3), answer(6, Some(99_000)));
         assert_eq!(lag(&known, &[3]), Some((3, Some(1_000))));
@@ -354,8 +375,25 @@ mod tests {
     fn deleted_records_have_no_age() {
         let mut known = Known::default();
         known.learn(question(0, 3), answer(5, Some(1)));
-        known.learn(question(0, 3), Answer { end: Some(Offset(5)), next: NextRecord::Deleted });
+        known.learn(question(0, 3), Answer { next: NextRecord::Deleted, ..answer(5, None) });
         assert_eq!(lag(&known, &[3]), Some((2, None)));
+    }
+
+    #[test]
+    fn offsets_before_the_start_are_missed_unless_they_may_have_been_markers() {
+        let starting_at = |start| Answer { start: Some(Offset(start)), ..answer(10, None) };
+        let mut known = Known::default();
+        known.learn(question(0, 3), starting_at(8));
+        known.learn(question(1, 5), starting_at(7));
+        assert_eq!(
+            known.missed(&committed(&[3, 5])),
+            Some(Missed { offsets: 7, partition: 0, committed: 3, start: 8 })
+        );
+        assert_eq!(known.missed(&committed(&[7, 9])), None, "a single offset");
+        assert_eq!(known.missed(&Committed { is_share_group: true, ..committed(&[3, 5]) }), None);
+        assert_eq!(known.about(&[committed(&[3])]).missed(&committed(&[3])), None, "an undo may have come between");
+        known.learn(question(0, 3), Answer { next: NextRecord::OnlyMarkers, ..answer(8, None) });
+        assert_eq!(known.missed(&committed(&[3])), None);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Asks the leaders of partitions where these end, and when records were written.
+//! Asks the leaders of partitions where these start and end, and when records were written.
 //!
 //! The request to another broker is Kafka's ListOffsets, with the tagged field of [`weir_private::next_record`].
 
@@ -56,16 +56,17 @@ impl Leaders {
 
     /// Answers questions about partitions that this broker leads.
     async fn answer(&self, questions: Vec<Question>, disks: &Disks) -> Vec<(Question, Answer)> {
-        let (mut ends, mut behind) = (Vec::with_capacity(questions.len()), Vec::with_capacity(questions.len()));
+        let (mut bounds, mut behind) = (Vec::with_capacity(questions.len()), Vec::with_capacity(questions.len()));
         for question in &questions {
             let partition = self.partitions.get(question.partition.0, question.partition.1);
             let end = partition.as_ref().and_then(|partition| partition.surveyed_end(question.isolation));
+            let start = partition.as_ref().and_then(|partition| partition.surveyed_start());
             let partition = partition.filter(|_| end.is_some_and(|end| question.committed < end));
             behind.push((partition, question.committed, question.isolation));
-            ends.push(end);
+            bounds.push((start, end));
         }
         let times = disks.next_records(behind).await;
-        let answers = ends.into_iter().zip(times).map(|(end, next)| Answer { end, next });
+        let answers = bounds.into_iter().zip(times).map(|((start, end), next)| Answer { start, end, next });
         questions.into_iter().zip(answers).collect()
     }
 }
@@ -114,12 +115,14 @@ fn request(image: &MetadataImage, questions: &[Question]) -> ListOffsetsRequest 
 }
 
 /// The answers, in the order of the questions.
-fn answers(response: &ListOffsetsResponse) -> impl Iterator<Item = Answer> {
-    let times = response.unknown_tagged_fields.get(&NEXT_RECORD_TAG).into_iter().flat_map(decode_numbers);
-    let times = times.map(NextRecord::from).chain(std::iter::repeat(NextRecord::Unknown));
-    let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-    partitions.zip(times).map(|(partition, next)| {
-        let end = (partition.error_code == 0).then_some(Offset(partition.offset));
-        Answer { end, next }
-    })
+fn answers(response: &ListOffsetsResponse) -> Vec<Answer> {
+    let numbers =
+        Vec::from_iter(response.unknown_tagged_fields.get(&NEXT_RECORD_TAG).into_iter().flat_map(decode_numbers));
+    let partitions = Vec::from_iter(response.topics.iter().flat_map(|topic| &topic.partitions));
+    let answers = partitions.iter().enumerate().map(|(index, partition)| Answer {
+        start: numbers.get(partitions.len() + index).copied().filter(|start| *start >= 0).map(Offset),
+        end: (partition.error_code == 0).then_some(Offset(partition.offset)),
+        next: numbers.get(index).copied().map_or(NextRecord::Unknown, NextRecord::from),
+    });
+    answers.collect()
 }

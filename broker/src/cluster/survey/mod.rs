@@ -131,8 +131,10 @@ impl Surveys {
         self.thread.start()?.spawn(async move { surveyor.groups(&disks, question).await }).await.ok()
     }
 
-    /// The next records from these places on, as the answer of [`weir_private::next_record`].
+    /// The next records from these places on, and their log starts, as the answer of [`weir_private::next_record`].
     pub(crate) async fn next_records(&self, asked: Vec<Place>) -> Bytes {
-        encode_numbers(self.disks.next_records(asked).await.into_iter().map(i64::from))
+        let starts = Vec::from_iter(asked.iter().map(|(partition, ..)| partition.as_ref()?.surveyed_start()));
+        let times = self.disks.next_records(asked).await.into_iter().map(i64::from);
+        encode_numbers(times.chain(starts.into_iter().map(|start| start.map_or(-1, |start| start.get()))))
     }
 }

@@ -139,6 +139,7 @@ fn topic_lag(
         }),
         unanswered: known.unanswered(image, committed),
         beyond_end,
+        missed: known.missed(committed),
         ..TopicLag::default()
     }
 }

@@ -100,14 +100,25 @@ impl Surveyor {
     }
 
     pub(super) async fn groups(&self, disks: &Disks, question: Groups) -> GroupList {
-        let Groups { topics, group, with_members_or, only_queues } = question;
+        let Groups { topics, group, with_members_or, or_with_missed, only_queues } = question;
         let (mut summaries, is_partial) = self.summaries(group.as_deref());
         let is_narrowed = group.is_some() || with_members_or.is_some() || only_queues;
         if only_queues {
             summaries.retain(|it| it.group_type == GroupType::Share);
         }
-        if let Some(named) = with_members_or.map(AHashSet::<String>::from_iter) {
+        if let Some(mut named) = with_members_or.map(AHashSet::<String>::from_iter) {
             let wall_ms = now_ms();
+            if or_with_missed {
+                let others: AHashSet<String> = summaries
+                    .iter()
+                    .filter(|it| !is_attended(it, wall_ms))
+                    .map(|it| it.id.as_str().to_owned())
+                    .collect();
+                let scope = Scope { groups: Some(others), ..Scope::default() };
+                let Measured { committed, known, .. } = self.measure(disks, &scope).await;
+                let with_missed = committed.iter().filter(|it| known.missed(it).is_some());
+                named.extend(with_missed.map(|it| it.group.as_str().to_owned()));
+            }
             summaries.retain(|it| is_attended(it, wall_ms) || named.contains(it.id.as_str()));
         }
         let scope = Scope {

@@ -271,7 +271,7 @@ impl Place {
             self.facts.pending = Pending::Nothing;
         }
         let (Some(offset), Some(end)) = (self.probe, self.facts.end) else { return };
-        let Answer { end: stable, next } = answer(self.question_of_probe());
+        let Answer { end: stable, next, .. } = answer(self.question_of_probe());
         self.facts.pending = match stable.map(|stable| stable.get()) {
             None => Pending::NoLeader,
             Some(stable) if offset < stable && next == NextRecord::Unknown => Pending::Unknown,

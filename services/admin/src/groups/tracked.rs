@@ -12,12 +12,13 @@ use weir_protocol::ordered::Ordered;
 
 use crate::brokers;
 
-/// The groups with members and those in `named`, by name. Groups whose coordinator does not answer or is Apache Kafka are missing.
-pub async fn ask(client: &Client, named: &[&str]) -> BTreeMap<String, Group> {
+/// The groups with members and those in `named`, by name; with `or_with_missed` also those whose unread records were deleted.
+/// Groups whose coordinator does not answer or is Apache Kafka are missing.
+pub async fn ask(client: &Client, named: &[&str], or_with_missed: bool) -> BTreeMap<String, Group> {
     // The names of many groups would not fit into a question.
     let fits = named.iter().map(|name| name.len() + 1).sum::<usize>() < weir_private::MAX_QUESTION_BYTES / 8;
     let with_members_or = fits.then(|| named.iter().map(|name| (*name).to_owned()).collect());
-    let question = Groups { with_members_or, ..Groups::default() };
+    let question = Groups { with_members_or, or_with_missed, ..Groups::default() };
     // A broker that rejects the question closes the connection, which must fail no other request.
     let client = client.dedicated();
     let metadata = client.metadata();

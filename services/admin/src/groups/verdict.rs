@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use serde::Serialize;
-use weir_private::groups::{Group, LONG_MS, PartitionProgress, Pending, TopicLag};
+use weir_private::groups::{Group, LONG_MS, Missed, PartitionProgress, Pending, TopicLag};
 use weir_protocol::own_topics::DELIVERY_GROUP_PREFIX;
 
 use super::omitted;
@@ -38,6 +38,8 @@ pub enum Level {
     MaybeStuck,
     /// An offset does not move although records wait, and the member should have committed.
     Stuck,
+    /// Records were deleted before it had committed past them.
+    MissedRecords,
 }
 
 /// The partition that has decided a verdict.
@@ -77,6 +79,7 @@ impl Level {
             Self::Blocked => "blocked",
             Self::MaybeStuck => "maybe stuck",
             Self::Stuck => "stuck",
+            Self::MissedRecords => "missed records",
         }
     }
 }
@@ -91,6 +94,9 @@ impl GroupVerdict {
     pub fn within(group: &Group, patience: Option<Duration>) -> Option<Self> {
         if group.is_queue() || group.name.starts_with(DELIVERY_GROUP_PREFIX) {
             return None;
+        }
+        if let Some(verdict) = of_missed(group) {
+            return Some(verdict);
         }
         let worst = of_worst_partition(group, patience);
         // A consumer that keeps restarting is stuck between its runs too. Only for such a group does a wait go on meanwhile.
@@ -121,6 +127,19 @@ impl GroupVerdict {
     fn new(level: Level, reason: impl Into<String>) -> Self {
         Self { level, reason: reason.into(), place: None, duration_ms: None }
     }
+}
+
+/// A topic that the members have left does not count.
+fn of_missed(group: &Group) -> Option<GroupVerdict> {
+    let all = || group.topics.iter().filter(|it| !it.is_unsubscribed).filter_map(|it| Some((&it.topic, it.missed?)));
+    let (topic, Missed { partition, committed, start, .. }) = all().next()?;
+    let offsets = all().map(|(_, missed)| missed.offsets).fold(0, u64::saturating_add);
+    let reason = format!(
+        "The group has missed up to {offsets} records: it is at offset {committed} in {topic}-{partition}, whose records \
+         before {start} are deleted. A consumer that starts there follows auto.offset.reset."
+    );
+    let place = Place { topic: topic.clone(), partition, offset: Some(committed) };
+    Some(GroupVerdict { place: Some(place), ..GroupVerdict::new(Level::MissedRecords, reason) })
 }
 
 fn of_worst_partition(group: &Group, patience: Option<Duration>) -> Option<GroupVerdict> {
@@ -402,6 +421,17 @@ mod tests {
                 assert!(omitted::in_group(&group));
             }
         }
+    }
+
+    #[test]
+    fn missed_records_outrank_every_other_verdict_unless_the_members_have_left_their_topic() {
+        let mut group = group(PartitionProgress { is_recommitted: true, ..waiting(420) });
+        group.topics[0].missed = Some(Missed { offsets: 960, partition: 0, committed: 20, start: 980 });
+        let verdict = GroupVerdict::of(&group).unwrap();
+        assert_eq!(verdict.level, Level::MissedRecords);
+        assert!(verdict.reason.starts_with("The group has missed up to 960 records: it is at offset 20 in t-0,"));
+        group.topics[0].is_unsubscribed = true;
+        assert_ne!(GroupVerdict::of(&group).unwrap().level, Level::MissedRecords);
     }
 
     #[test]

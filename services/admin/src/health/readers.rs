@@ -1,4 +1,4 @@
-//! Asks whether the consumer groups with members keep up.
+//! Asks whether the consumer groups with members keep up, and whether any group has missed records.
 //!
 //! Weir's coordinators track that themselves. The groups of Apache Kafka are observed from here, before
 //! and after the watch. Both get the same verdict. A coordinator does not tell members apart, so a watch observes its groups too.
@@ -61,7 +61,7 @@ fn merged(readers: impl IntoIterator<Item = Reader>) -> Vec<Reader> {
 
 async fn observe(admin: &Admin, within: Duration, is_watch: bool) -> Result<Observation, ClientError> {
     // A broker that hangs leaves half of the time to the others.
-    let tracked = tokio::time::timeout(within / 2, tracked::ask(admin.client(), &[]));
+    let tracked = tokio::time::timeout(within / 2, tracked::ask(admin.client(), &[], true));
     let (tracked, listed) = tokio::join!(tracked, admin.list_groups());
     let mut tracked = tracked.unwrap_or_default();
     tracked.retain(|_, group| group.is_tracked && Reader::new(group, None).is_some());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use weir_client::{Address, LogDir, Metadata, PartitionMetadata, Reassignment};
-use weir_private::groups::Group;
+use weir_private::groups::{Group, THROWAWAY_PREFIX};
 use weir_private::troubles::Trouble;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::ordered::Ordered;
@@ -37,7 +37,7 @@ pub enum Contact {
     Unreachable(String),
 }
 
-/// A consumer group with members.
+/// A consumer group that has members, or has missed records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reader {
     /// The group's id.
@@ -49,11 +49,13 @@ pub struct Reader {
 }
 
 impl Reader {
-    /// `None` for a queue, a delivery, or a group without members that is not stuck between two restarts.
+    /// `None` for a queue, a delivery, or a group without members that has neither missed records nor is stuck between two restarts.
+    /// The records that the made-up group of a console consumer has missed do not count.
     pub fn new(group: &Group, watched: Option<Duration>) -> Option<Self> {
         let verdict =
             GroupVerdict::within(group, watched).filter(|it| group.members > 0 || it.level >= Level::MaybeStuck)?;
-        Some(Self { group: group.name.clone(), verdict, watched })
+        let is_harmless = verdict.level == Level::MissedRecords && group.name.starts_with(THROWAWAY_PREFIX);
+        (!is_harmless).then(|| Self { group: group.name.clone(), verdict, watched })
     }
 }
 
@@ -74,7 +76,7 @@ pub struct Survey {
     pub backup_age: Option<Duration>,
     /// The metadata quorum.
     pub quorum: Answer<Quorum>,
-    /// The consumer groups with members.
+    /// The consumer groups that have members, or have missed records.
     pub readers: Answer<Vec<Reader>>,
     /// The moves that are under way.
     pub moves: Answer<BTreeMap<TopicPartition, Reassignment>>,

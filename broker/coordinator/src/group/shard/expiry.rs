@@ -12,6 +12,8 @@
 
 use std::cell::LazyCell;
 
+use weir_private::groups::THROWAWAY_PREFIX;
+
 use super::deleted_topics::hidden_topic;
 use super::{ClassicState, Effects, GroupCoordinatorShard, GroupView, Now, Timer};
 use crate::group::ids::GroupId;
@@ -20,9 +22,6 @@ use crate::group::state::{Group, OffsetAndMetadata};
 
 /// The longest that a topic's retention keeps an offset.
 const MAX_RETENTION_MS: i64 = 365 * 24 * 3_600_000;
-
-/// The prefix of the group that a console consumer makes up for one run.
-const THROWAWAY_PREFIX: &str = "console-consumer-";
 
 /// Delay of a check that came due together with other records.
 const PUT_OFF_MS: i64 = 100;

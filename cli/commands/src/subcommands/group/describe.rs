@@ -108,7 +108,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     }
     let assigned = Vec::from_iter(groups.values().flat_map(assigned));
     let lags = Lags::ask(admin, committed, &assigned).await.with_times(admin).await;
-    let tracked = tracked::ask(admin.client(), &names).await;
+    let tracked = tracked::ask(admin.client(), &names, false).await;
     let described = groups.into_iter().map(|(name, description)| {
         let address = admin.client().metadata().brokers.get(&description.coordinator).map(|it| it.address.to_string());
         let verdict = tracked.get(&name).and_then(GroupVerdict::of);

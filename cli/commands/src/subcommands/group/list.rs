@@ -59,7 +59,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     groups.retain(|name, _| arguments.pattern.as_ref().is_none_or(|pattern| pattern.matches(name)));
     let names: Vec<&str> = groups.keys().map(String::as_str).collect();
     let (mut described, tracked) =
-        tokio::join!(admin.describe_groups_of_any_type(&names), tracked::ask(admin.client(), &names));
+        tokio::join!(admin.describe_groups_of_any_type(&names), tracked::ask(admin.client(), &names, false));
     let types = groups.iter().map(|(name, it)| (name.as_str(), it.group_type.as_deref() == Some(SHARE)));
     let committed = Positions::ask(admin, types).await;
     let mut failures: Vec<_> = unanswered("members", &described).into_iter().collect();

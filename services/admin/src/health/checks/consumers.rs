@@ -1,7 +1,7 @@
-//! Consumer groups that are stuck or far behind.
+//! Consumer groups that have missed records, are stuck, or are far behind.
 //!
 //! An application's bug is no problem of the cluster, and must not fail a rolling restart that waits for `weir health`. So a stuck
-//! group is a note, unless the user has asked to watch groups.
+//! group is a note, unless the user has asked to watch groups. Missed records are a loss, and so a problem.
 
 use std::time::Duration;
 
@@ -14,18 +14,36 @@ use crate::text::shell::quoted;
 /// Lag in time from which a group is far behind.
 const FAR_BEHIND_MS: u64 = 600_000;
 
-/// Every group with members makes progress, and none is far behind.
+/// No group has missed records, every group with members makes progress, and none is far behind.
 pub fn consumer_groups(survey: &Survey) -> Outcome {
     let readers = match &survey.readers {
         Ok(readers) => readers,
         Err(error) => return Outcome::Unanswered(error.reason().to_owned()),
     };
-    let mut findings = [stuck(readers), maybe_stuck(readers), far_behind(readers)].into_iter().flatten();
+    let mut findings =
+        [missed(readers), stuck(readers), maybe_stuck(readers), far_behind(readers)].into_iter().flatten();
     let Some(mut first) = findings.next() else { return Outcome::Well };
     for other in findings {
         first.effect.push_str(&format!(" Also {}.", other.headline()));
     }
     Outcome::Found(first)
+}
+
+fn missed(readers: &[Reader]) -> Option<Finding> {
+    let missed: Vec<_> = readers.iter().filter(|it| it.verdict.level == Level::MissedRecords).collect();
+    let first = missed.first()?;
+    let name = quoted(&first.group);
+    Some(Finding {
+        severity: Severity::Problem,
+        what: format!("{} whose unread records were deleted", counted(missed.len(), "consumer group")),
+        objects: missed.iter().copied().map(with_place).collect(),
+        effect: first.verdict.reason.clone(),
+        next: format!(
+            "if a mistake has deleted them, `weir undo` lists it and takes it back. To go on without them, stop the group's \
+             members and run `weir group reset {name} --all-topics --to current --execute`, or `weir group delete {name}` if \
+             the group is no longer used"
+        ),
+    })
 }
 
 fn stuck(readers: &[Reader]) -> Option<Finding> {

@@ -1,6 +1,6 @@
 //! The busiest topics, and the groups that need attention most.
 //!
-//! The topics and the groups without members come from the last samples of the brokers, so their cost does not grow with the cluster.
+//! The topics and the groups without members come from the last samples of the brokers, so the answers do not grow with the cluster.
 
 use std::cmp::Reverse;
 
@@ -24,7 +24,7 @@ use crate::visit::Visit;
 pub(super) const CANDIDATES: usize = 200;
 const ROWS: usize = 5;
 
-/// The groups with members, and the others that lag most.
+/// The groups with members, and the others that have missed records or lag most.
 #[derive(Default)]
 pub(super) struct RankedGroups {
     /// The most urgent come first, and of equals those with the oldest unread record.
@@ -39,7 +39,7 @@ impl RankedGroups {
         lagging.retain(|(name, _)| !name.starts_with(DELIVERY_GROUP_PREFIX));
         lagging.sort_by(|(_, one), (_, other)| other.seconds.total_cmp(&one.seconds));
         let named = lagging.into_iter().take(ROWS).map(|(name, _)| name.clone()).collect();
-        let question = Groups { with_members_or: Some(named), ..Groups::default() };
+        let question = Groups { with_members_or: Some(named), or_with_missed: true, ..Groups::default() };
         let Some(mut listed) = visit.optional("groups", lookup::ask(visit, &question).await) else {
             return Self::default();
         };

@@ -37,7 +37,7 @@ pub(super) fn tone(level: Level) -> Tone {
         Level::Healthy => Tone::Good,
         Level::Unknown | Level::Behind => Tone::Plain,
         Level::Stopped | Level::Rebalancing | Level::Slow | Level::Blocked | Level::MaybeStuck => Tone::Warning,
-        Level::Stuck => Tone::Bad,
+        Level::Stuck | Level::MissedRecords => Tone::Bad,
     }
 }
 

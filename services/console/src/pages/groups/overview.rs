@@ -1,16 +1,13 @@
 //! One group: its verdict, its lag now, over time and by partition, and its members.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use maud::{Html, ToHtml, html};
-use tokio::time::timeout;
 use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::{GroupVerdict, Level};
-use weir_admin::log_position::{LogPosition, resolve};
 use weir_admin::transactions::{Barriers, Standing};
 use weir_client::host::DELIVERY_GROUP_PREFIX;
-use weir_client::{GroupMember, Isolation, TransactionDescription};
+use weir_client::{GroupMember, TransactionDescription};
 use weir_private::groups::{Group, PartitionLag, PartitionProgress, Pending};
 use weir_private::rebalances::Timeline;
 use weir_protocol::clock;
@@ -25,9 +22,6 @@ use crate::problem::Problem;
 use crate::ui::figures::{self, or_none};
 use crate::ui::{Column, Command, Listing, Reply, Tone, parts, text};
 use crate::visit::Visit;
-
-/// The longest wait for log start offsets. They only refine the verdict, and a leader may be down.
-const STARTS_PATIENCE: Duration = Duration::from_millis(300);
 
 /// The least lag that fills its bar, so that a few records do not look alarming.
 const FULL_BAR_RECORDS: u64 = 1_000;
@@ -76,9 +70,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
     let timeline = visit.optional("rebalances", timeline).unwrap_or_default();
     let mut rows = rows(group, description.as_ref().map_or(&[], |it| &it.members));
     mark_offline(visit, &mut rows).await;
-    let (holder, starts) = tokio::join!(holder(visit, &rows), starts(visit, &rows));
-    let details =
-        Details { group, rows: &rows, timeline: &timeline, holder: holder.as_ref(), starts, now_ms: clock::now_ms() };
+    let holder = holder(visit, &rows).await;
+    let details = Details { group, rows: &rows, timeline: &timeline, holder: holder.as_ref(), now_ms: clock::now_ms() };
     let content = html! {
         div #verdict .stack { (details.render(visit)) }
         (stats(&found, &timeline, description.as_ref().map_or("", |it| &it.assignor)))
@@ -142,14 +135,6 @@ async fn holder(visit: &Visit, rows: &[Row<'_>]) -> Option<TransactionDescriptio
     let barriers = visit.optional("last stable offsets", Barriers::ask(visit.client(), shared).await)?;
     places.retain(|partition, offset| barriers.standing(partition, *offset) == Some(Standing::Waiting));
     open.into_iter().find(|transaction| transaction.partitions.iter().any(|it| places.contains_key(it)))
-}
-
-/// The log start offsets of the partitions with lag.
-async fn starts(visit: &Visit, rows: &[Row<'_>]) -> BTreeMap<TopicPartition, i64> {
-    let behind = rows.iter().filter(|row| row.records() > Some(0) && !row.is_offline);
-    let partitions: Vec<_> = behind.map(|row| TopicPartition::new(row.topic, row.partition)).collect();
-    let starts = resolve(visit.client(), &partitions, LogPosition::Earliest, Isolation::ReadUncommitted);
-    timeout(STARTS_PATIENCE, starts).await.ok().and_then(Result::ok).unwrap_or_default()
 }
 
 fn stats(Found { group, coordinator, .. }: &Found, timeline: &Timeline, assignor: &str) -> Html {

@@ -1,13 +1,10 @@
 //! Shows the verdict on a group, with links, and with the details that only its own page asks for. They never change the verdict.
 
-use std::collections::BTreeMap;
-
 use maud::{Html, html};
 use weir_admin::groups::verdict::{GroupVerdict, Level, Place};
 use weir_client::TransactionDescription;
 use weir_private::groups::{Group, LONG_MS, PartitionLag};
 use weir_private::rebalances::Timeline;
-use weir_protocol::ids::TopicPartition;
 
 use super::cells::{self, short_id};
 use super::home;
@@ -25,8 +22,6 @@ pub(super) struct Details<'a> {
     pub(super) timeline: &'a Timeline,
     /// The transaction at whose first record the group stands.
     pub(super) holder: Option<&'a TransactionDescription>,
-    /// The log start offsets of the partitions with lag.
-    pub(super) starts: BTreeMap<TopicPartition, i64>,
     pub(super) now_ms: i64,
 }
 
@@ -45,7 +40,7 @@ impl Details<'_> {
             @if let Some((tone, id, sentence)) = self.held_up() {
                 (parts::notice(tone, &sentence, html! { a href=(visit.link("transactions").join(id)) { "See the transaction" } }))
             }
-            @if let Some(sentence) = self.outside_the_log() { (parts::notice(Tone::Warning, &sentence, "")) }
+            @if let Some(sentence) = self.beyond_the_end() { (parts::notice(Tone::Warning, &sentence, "")) }
             @if let Some(sentence) = self.restless() { (parts::notice(Tone::Warning, &sentence, &rebalances)) }
         }
     }
@@ -78,18 +73,14 @@ impl Details<'_> {
         format!("The group has been rebalancing{since}.{}", awaited.unwrap_or_default())
     }
 
-    fn outside_the_log(&self) -> Option<String> {
+    fn beyond_the_end(&self) -> Option<String> {
         self.rows.iter().find_map(|row| {
             let PartitionLag { offset, end, .. } = row.lag?;
-            let partition = TopicPartition::new(row.topic, row.partition);
             let is_beyond = self.group.topics.iter().any(|it| it.topic == row.topic && it.beyond_end == Some(row.partition));
-            let log = match (self.starts.get(&partition), end) {
-                (Some(&start), _) if offset < start => format!("whose records before {start} are deleted"),
-                (_, Some(end)) if is_beyond => format!("which ends at {end}"),
-                _ => return None,
-            };
+            let end = end.filter(|_| is_beyond)?;
             Some(format!(
-                "The group is at offset {offset} in {partition}, {log}. A consumer that starts there follows auto.offset.reset."
+                "The group is at offset {offset} in {}-{}, which ends at {end}. A consumer that starts there follows auto.offset.reset.",
+                row.topic, row.partition
             ))
         })
     }
@@ -142,7 +133,7 @@ mod tests {
         let awaited = Some("app-8f14e45f-ceea-467f-a0e6-6c1b3f1d2a77".to_owned());
         let timeline = &Timeline { rebalances: vec![Rebalance::default(); 6], awaited, last_commit_ms: None };
         let group = &Group { state: "PreparingRebalance".to_owned(), ..Group::default() };
-        let details = Details { group, rows: &[], timeline, holder: None, starts: BTreeMap::new(), now_ms: 300_000 };
+        let details = Details { group, rows: &[], timeline, holder: None, now_ms: 300_000 };
         assert!(details.rebalancing().contains("for 5m. It waits for app-8f14e45f to join again"));
         assert!(details.restless().unwrap().contains("6 in the last 10m"));
     }

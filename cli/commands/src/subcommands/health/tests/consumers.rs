@@ -29,6 +29,17 @@ fn a_stuck_group_is_a_problem_only_if_it_was_watched() {
 }
 
 #[test]
+fn a_group_that_has_missed_records_is_a_problem_beside_one_that_is_stuck() {
+    let finding = found(check(&[reader("audit", Level::Stuck, 30), reader("billing", Level::MissedRecords, 0)]));
+    assert_eq!(finding.severity, Severity::Problem);
+    assert!(
+        finding.headline().starts_with("1 consumer group whose unread records were deleted: billing"),
+        "{finding:?}"
+    );
+    assert!(finding.next.contains("`weir group reset billing --all-topics --to current --execute`"), "{finding:?}");
+}
+
+#[test]
 fn a_slow_group_is_told_only_if_it_is_far_behind() {
     assert_eq!(check(&[reader("billing", Level::Slow, 599)]), Outcome::Well);
     let finding = found(check(&[reader("billing", Level::Slow, 7384)]));
