@@ -335,7 +335,10 @@ impl Partition {
         let topic_partition = self.topic_partition();
         let config = Arc::new(self.topic.config.load().log.clone());
         let wanted = self.local.take_preferred(&topic_partition);
-        let directory = self.directory().or(wanted);
+        // A replica outside the ISR may have much to copy. The partitions of a new topic are empty, and spread evenly.
+        let by_room =
+            || self.local.logs.directory_with_room().filter(|_| !self.registration().isr.contains(&self.local.id()));
+        let directory = self.directory().or(wanted).or_else(by_room);
         let log = self.local.logs.create(&topic_partition, self.topic.id, config, directory)?;
         if self.is_sole_replica() {
             log.set_high_watermark(self.sole_high_watermark(&log));

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -65,6 +65,8 @@ pub(super) struct Directory {
     /// Whether the controller knows how the previous process left the directory.
     is_past_told: AtomicBool,
     stall: Mutex<StallWatch>,
+    /// The bytes that clients could still write at the last look at the disk.
+    pub(super) room_bytes: AtomicU64,
     /// Of the bytes that clients may still write.
     forecast: Mutex<Forecast>,
     pub(super) spare: SpareRoom,
@@ -105,6 +107,7 @@ impl Directory {
             loaded: AtomicBool::new(false),
             is_past_told: AtomicBool::new(false),
             stall: Mutex::default(),
+            room_bytes: AtomicU64::new(0),
             forecast: Mutex::default(),
             spare,
             handle,
@@ -135,6 +138,7 @@ impl Directory {
 
     /// Notes the number of bytes that clients may still write. Returns how long they last if that is news.
     pub(super) fn note_room(&self, now_ms: i64, bytes: u64) -> Option<TimeLeft> {
+        self.room_bytes.store(bytes, Ordering::Relaxed);
         self.forecast.lock().note(now_ms, bytes)
     }
 

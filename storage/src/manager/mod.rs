@@ -352,6 +352,11 @@ impl LogManager {
         self.shared.online()
     }
 
+    /// The directory for a replica that has records to copy, by free space. `None` if there is no choice. Waits for no disk.
+    pub fn directory_with_room(&self) -> Option<Uuid> {
+        partitions::place_by_room(&self.shared.directories)
+    }
+
     /// Creates a partition in the directory with this id, or in the online directory with the fewest partitions. A
     /// partition that exists with the same topic id is returned as it is. Fails until [`LogManager::load`] has listed
     /// the partitions on disk.

@@ -1,8 +1,9 @@
 //! Creation and deletion of partitions.
 //!
-//! Owns placement (the online directory with the fewest partitions, as in Kafka), the first content of a partition's
-//! folder, and the rename that takes a deleted partition's folder away. Neither operation fsyncs: a new folder that a
-//! power cut removes held no record reported as durable, and a deleted one that comes back is set aside as stray.
+//! Owns placement (the online directory with the fewest partitions, as in Kafka; by free space for a replica that has
+//! records to copy), the first content of a partition's folder, and the rename that takes a deleted partition's folder
+//! away. Neither operation fsyncs: a new folder that a power cut removes held no record reported as durable, and a
+//! deleted one that comes back is set aside as stray.
 
 use std::fs;
 use std::io;
@@ -154,6 +155,29 @@ fn place(directories: &[Arc<Directory>], wanted: Option<Uuid>) -> Result<&Arc<Di
     }
 }
 
+/// The serving directory for a replica that has records to copy. `None` if there is no choice.
+pub(super) fn place_by_room(directories: &[Arc<Directory>]) -> Option<Uuid> {
+    let serving = Vec::from_iter(directories.iter().filter(|directory| directory.is_serving()));
+    if serving.len() < 2 {
+        return None;
+    }
+    let load = |it: &&Arc<Directory>| (it.partitions.load(Ordering::Relaxed), it.room_bytes.load(Ordering::Relaxed));
+    least_loaded(&Vec::from_iter(serving.iter().map(load))).map(|index| serving[index].id)
+}
+
+/// Of directories with their partitions and free bytes, the first with the fewest partitions for its room. The replica's
+/// size is not known, so several replicas that arrive together are divided as the room is.
+fn least_loaded(directories: &[(usize, u64)]) -> Option<usize> {
+    /// Room counts in these parts of the largest, so directories on one disk are equal.
+    const STEPS: f64 = 8.0;
+    let most_bytes = directories.iter().map(|(_, room_bytes)| *room_bytes).max()?.max(1);
+    let load = |index: &usize| {
+        let (partitions, room_bytes) = directories[*index];
+        (partitions + 1) as f64 / (STEPS * room_bytes as f64 / most_bytes as f64).round()
+    };
+    (0..directories.len()).min_by(|one, other| load(one).total_cmp(&load(other)))
+}
+
 fn make(
     shared: &Shared,
     directory: &Arc<Directory>,
@@ -274,4 +298,30 @@ pub(super) fn delete(
     shared.alarm.ring();
     shared.cleaning.note_change();
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The partitions of each directory after `count` replicas have arrived together.
+    fn after(count: usize, mut directories: [(usize, u64); 2]) -> [usize; 2] {
+        for _ in 0..count {
+            let chosen = least_loaded(&directories).unwrap();
+            directories[chosen].0 += 1;
+        }
+        directories.map(|(partitions, _)| partitions)
+    }
+
+    #[test]
+    fn replicas_are_divided_as_the_room_is() {
+        assert_eq!(after(3, [(0, 40), (0, 200)]), [0, 3]);
+        assert_eq!(after(100, [(0, 50), (0, 200)]), [20, 80]);
+        assert_eq!(after(100, [(0, 10), (500, 200)]), [0, 600], "a nearly full disk gets none");
+    }
+
+    #[test]
+    fn directories_with_about_the_same_room_get_as_many_partitions() {
+        assert_eq!(after(100, [(0, 990), (10, 1000)]), [55, 55]);
+    }
 }
