@@ -21,8 +21,13 @@ pub fn leaders(survey: &Survey) -> Outcome {
     let away = brokers(&stopped, |_, _, broker| !survey.is_in_service(broker));
     let added = brokers(&stopped, |_, _, broker| survey.added.contains(&broker));
     let restart = || start_again(survey, &away);
-    let give_up =
-        || format!("If the replicas are lost for good, do without their records: {}", last_resort(survey, first, it));
+    let give_up = || {
+        let restore = restore_first(survey, &stopped).unwrap_or_default();
+        format!(
+            "If the replicas are lost for good, {restore}do without their records: {}",
+            last_resort(survey, first, it)
+        )
+    };
     // The data of a broker that serverless mode added are seldom lost, and its operator may not know where they are.
     let next = match (away.is_empty(), added.is_empty()) {
         (true, true) => format!(
@@ -55,6 +60,17 @@ pub fn leaders(survey: &Survey) -> Outcome {
 fn outdated(survey: &Survey) -> Option<Outcome> {
     let reason = "without an active controller, the leaders and replicas in the metadata are out of date";
     (!survey.lost_with_controller().is_empty()).then(|| Outcome::Unanswered(reason.to_owned()))
+}
+
+/// The step before the last resort, in a cluster with backups. Later backups have the partition without its lost records.
+fn restore_first(survey: &Survey, stopped: &[(TopicPartition, &PartitionMetadata)]) -> Option<String> {
+    survey.backup_age?;
+    let is_internal = |topic: &str| survey.metadata.topics.get(topic).is_some_and(|it| it.is_internal);
+    let topic = stopped.iter().map(|(partition, _)| &*partition.topic).find(|topic| !is_internal(topic))?;
+    Some(format!(
+        "first copy each of these topics from the backup, unless it sets backup.enable=false: \
+         `weir topic restore {topic} --as {topic}-restored`. Only then let the partitions "
+    ))
 }
 
 /// The commands that let a partition go on with whichever log is left, or with an empty one. Only a broker in service

@@ -1,5 +1,7 @@
 //! Tests of `weir_admin::health::checks::partitions`.
 
+use std::time::Duration;
+
 use weir_admin::finding::Outcome;
 use weir_admin::health::Contact;
 use weir_admin::health::checks::partitions::*;
@@ -25,6 +27,17 @@ fn a_partition_without_a_leader_names_the_brokers_that_have_it() {
     survey.set("orders", vec![partition(-1, &[2, 3], &[3])]);
     let finding = found(leaders(&survey));
     assert!(finding.next.ends_with(" records: `weir partition elect --unclean orders-0`"), "{finding:?}");
+}
+
+#[test]
+fn a_restore_is_advised_before_records_are_given_up_if_there_is_a_backup() {
+    let mut survey = well();
+    survey.set("orders", vec![partition(-1, &[2], &[2])]);
+    assert!(!found(leaders(&survey)).next.contains("restore"));
+    survey.backup_age = Some(Duration::from_secs(12));
+    let next = found(leaders(&survey)).next;
+    let (before, _) = next.split_once("--unclean").unwrap();
+    assert!(before.contains("`weir topic restore orders --as orders-restored`"), "{next}");
 }
 
 #[test]
