@@ -1,4 +1,4 @@
-//! The questions before records are deleted, and the errors of an undo. Several commands share them.
+//! The questions before a deletion that the brokers may undo, and the errors of an undo. Several commands share them.
 
 use weir_admin::brokers::Unanswered;
 use weir_admin::log_position::LogPosition;
@@ -7,6 +7,7 @@ use weir_admin::topics::losses::{Changes, losses};
 use weir_admin::topics::trim::Trim;
 use weir_admin::undo::Undo;
 use weir_client::{Admin, ConfigChange, ConfigResource};
+use weir_controller::retention::Retention;
 use weir_private::undo::ChangeId;
 use weir_protocol::clock::now_ms;
 
@@ -14,19 +15,31 @@ use crate::admin::topic_lookup;
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 
-/// Asks before `deletion`, such as "delete topic orders", and says whether it can be undone. With `is_purged` it cannot.
+/// Asks before `deletion`, such as "delete topic orders", and says whether it can be undone. With `is_final` it cannot.
 pub(crate) async fn ask(
     admin: &Admin,
     confirmation: Confirmation,
     (deletion, topics): (&str, &[String]),
-    is_purged: bool,
+    is_final: bool,
 ) -> Result<(), CommandError> {
-    let undo = if is_purged { Undo::Impossible } else { Undo::of(admin.client(), topics).await };
-    confirmation.ask(&format!("{}{deletion}{}?", undo.remedy(), undo.finality()))
+    if !confirmation.will_ask() {
+        return Ok(());
+    }
+    let undo = if is_final { Undo::Impossible } else { Undo::of(admin.client(), topics).await };
+    confirmation.ask_with(&format!("{deletion}?"), &undo)
+}
+
+/// `all 25 records` of these topics, without the number if a leader does not tell it.
+pub(crate) async fn all_records(admin: &Admin, topics: &[String]) -> String {
+    let mut records = Some(0);
+    for topic in topics {
+        records = records.zip(count(admin, topic, LogPosition::Latest).await).map(|(sum, count)| sum + count);
+    }
+    records.map_or_else(|| "all records".to_owned(), |count| format!("all {count} records"))
 }
 
 /// The number of a topic's records before `position`, if the leaders tell it.
-pub(crate) async fn count(admin: &Admin, topic: &str, position: LogPosition) -> Option<i64> {
+async fn count(admin: &Admin, topic: &str, position: LogPosition) -> Option<i64> {
     let partitions = topic_lookup::partitions(admin, topic, &[]).await.ok()?;
     Some(Trim::plan(admin.client(), partitions, position).await.ok()?.offsets())
 }
@@ -54,6 +67,9 @@ pub(crate) async fn ask_before_settings(
         }
     };
     let changes = Changes::from_iter(changes.iter().map(|(name, change)| (name.clone(), value(name, change))));
+    let mut not_undone = changes.clone();
+    not_undone.retain(|key, _| !Retention::has_key(key));
+    let is_final = !losses(&present, &not_undone).is_empty();
     let losses = losses(&present, &changes);
     if losses.is_empty() {
         return Ok(());
@@ -67,11 +83,7 @@ pub(crate) async fn ask_before_settings(
     });
     crate::output::remark(&losses.join(" "));
     let question = format!("change the settings of topic {topic}{records}");
-    if changes.keys().any(|key| weir_controller::retention::Retention::has_key(key)) {
-        ask(admin, confirmation, (&question, &[topic.to_owned()]), false).await
-    } else {
-        confirmation.ask(&format!("{question}?"))
-    }
+    ask(admin, confirmation, (&question, &[topic.to_owned()]), is_final).await
 }
 
 /// A request about undoable changes has failed.

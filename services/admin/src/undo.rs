@@ -101,7 +101,7 @@ pub fn shortfalls(change: &Change) -> Vec<String> {
     removed.into_iter().chain(silent).collect()
 }
 
-/// The answer to whether a deletion of records in some topics could be undone.
+/// The answer to whether a deletion could be undone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Undo {
     /// For this time, by `weir undo`.
@@ -115,9 +115,13 @@ pub enum Undo {
 }
 
 impl Undo {
-    /// Asks a broker.
+    /// Asks a broker. Without `topics` no backup counts.
     pub async fn of(client: &Client, topics: &[String]) -> Self {
+        if matches!(brokers::is_weir(client).await, Ok(false)) {
+            return Self::Impossible;
+        }
         match brokers::ask_any(client, &UndoCommand::List { id: Some(0), topic: None }).await {
+            Ok(Changes { undo_ms: 0, .. }) if topics.is_empty() => return Self::Impossible,
             Ok(Changes { undo_ms: 0, .. }) => {}
             Ok(Changes { undo_ms, .. }) => return Self::Within(Duration::from_millis(undo_ms.cast_unsigned())),
             Err(_) => return Self::Unknown,
@@ -136,19 +140,20 @@ impl Undo {
         if *self == Self::Impossible { " for good" } else { "" }
     }
 
-    /// A sentence about the way back, followed by a space; otherwise empty.
+    /// A sentence on whether there is a way back.
     pub fn remedy(&self) -> String {
         match self {
             Self::Within(time) => {
-                format!("`weir undo` takes this back for {}, while the disks have room. ", rough_duration(*time))
+                format!("`weir undo` takes this back for {}, while the disks have room.", rough_duration(*time))
             }
             Self::FromBackup(Coverage { backup_ms, topics }) => format!(
                 "The backup of {} has the records of {} up to that time, and `weir topic restore` restores them while it \
-                 is kept. ",
+                 is kept.",
                 timestamp::format(*backup_ms),
                 topics.join(", ")
             ),
-            Self::Impossible | Self::Unknown => String::new(),
+            Self::Impossible => "`weir undo` cannot take this back.".to_owned(),
+            Self::Unknown => "No broker has told whether `weir undo` can take this back.".to_owned(),
         }
     }
 }

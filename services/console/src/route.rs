@@ -18,7 +18,7 @@ use super::ui::{Command, Reply};
 use super::visit::{Place, Visit};
 
 /// The topic of the saved queries. Its ACLs are the rights on them.
-pub(super) const QUERIES_TOPIC: &str = "__weir_queries";
+pub(super) const QUERIES_TOPIC: &str = weir_protocol::own_topics::QUERIES_TOPIC;
 
 pub(super) struct Route {
     pub(super) kind: Kind,

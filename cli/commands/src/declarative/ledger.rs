@@ -13,12 +13,12 @@ use weir_client::{
 };
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
+use weir_protocol::own_topics::APPLY_TOPIC as TOPIC;
 use weir_protocol::records::Record;
 
 use super::claim::{Claim, ClaimUpdate, Claims, VERSION};
 use crate::error::{CommandError, Failure};
 
-const TOPIC: &str = "__weir_apply";
 const PARTITION: PartitionIndex = PartitionIndex(0);
 /// A cluster with fewer brokers uses its default.
 const REPLICATION_FACTOR: i16 = 3;

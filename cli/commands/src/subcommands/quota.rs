@@ -12,7 +12,9 @@ use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
 
 use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
+use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
+use crate::losses;
 use crate::output::{self, Format, numbers, words};
 
 /// Limit the bytes, time, topic changes and connections of clients.
@@ -64,6 +66,8 @@ enum Action {
         /// The quotas to remove; all of the owner's if none is named.
         #[arg(value_name = "NAME", value_parser = key)]
         quotas: Vec<QuotaKey>,
+        #[command(flatten)]
+        confirmation: Confirmation,
     },
 }
 
@@ -114,9 +118,9 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
             let changes = quotas.iter().map(|(key, value)| (key.name(), Some(*value))).into_map();
             change(&connect().await?, &entity, changes, "set", format).await
         }
-        Action::Delete { owner, quotas } => {
+        Action::Delete { owner, quotas, confirmation } => {
             let entity = owner.owning(quotas.iter().copied())?;
-            delete(&connect().await?, &entity, &owner.literal_entity(), quotas, format).await
+            delete(&connect().await?, &entity, &owner.literal_entity(), quotas, *confirmation, format).await
         }
     }
 }
@@ -145,6 +149,7 @@ async fn delete(
     entity: &QuotaEntity,
     literal: &QuotaEntity,
     named: &[QuotaKey],
+    confirmation: Confirmation,
     format: Format,
 ) -> Result<(), CommandError> {
     let mut all = describe(admin).await?;
@@ -156,6 +161,8 @@ async fn delete(
     }
     let is_meant = |name: &&String| named.is_empty() || named.iter().any(|key| key.name() == *name);
     let changes = existing.keys().filter(is_meant).map(|name| (name.as_str(), None)).into_map();
+    let deletion = format!("delete {} of {}", Vec::from_iter(changes.keys().copied()).join(", "), in_words(entity));
+    losses::ask(admin, confirmation, (&deletion, &[]), false).await?;
     change(admin, entity, changes, "deleted", format).await
 }
 

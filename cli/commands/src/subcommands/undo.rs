@@ -12,7 +12,7 @@ use crate::connection::ClusterOptions;
 use crate::error::CommandError;
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
-use crate::losses::{NameTaken, Undoing};
+use crate::losses::{self, NameTaken, Undoing};
 use crate::output::{self, Format, numbers, words};
 
 /// List the deletions of the last day, or take one back.
@@ -77,11 +77,11 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let Change { what, .. } = &change;
     let records = change.records.map_or_else(String::new, |count| format!(", with {count} records"));
     let done = if arguments.purge {
-        arguments.confirmation.ask(&format!("make change {id} final ({what}{records})? It cannot be undone then."))?;
+        arguments.confirmation.ask(&format!("make change {id} final ({what}{records})?"))?;
         undo::purge(admin.client(), id).await.map_err(&failed)?;
         format!("change {id} is final: {what}")
     } else {
-        let placement = placement(&arguments, &change)?;
+        let placement = placement(&admin, &arguments, &change).await?;
         undo::revert(admin.client(), &change, placement).await.map_err(&failed)?;
         undo::shortfalls(&change).iter().for_each(|shortfall| output::remark(shortfall));
         match (&change.kind, arguments.new_name.as_ref().or(change.topic.as_ref())) {
@@ -98,16 +98,19 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     }
 }
 
-fn placement(arguments: &Arguments, change: &Change) -> Result<Placement, CommandError> {
+async fn placement(admin: &Admin, arguments: &Arguments, change: &Change) -> Result<Placement, CommandError> {
     let is_name_taken = change.kind == Kind::Topic { is_name_taken: true };
     let name = change.topic.as_deref().unwrap_or_default();
     match &arguments.new_name {
         Some(new_name) => Ok(Placement::As(new_name.clone())),
         None if arguments.replace => {
-            if is_name_taken {
-                arguments
-                    .confirmation
-                    .ask(&format!("delete the present topic {name}, and bring the former one back in its place?"))?;
+            if is_name_taken && arguments.confirmation.will_ask() {
+                let topics = [name.to_owned()];
+                let records = losses::all_records(admin, &topics).await;
+                let deletion = format!(
+                    "delete the present topic {name} with {records}, and bring the former one back in its place"
+                );
+                losses::ask(admin, arguments.confirmation, (&deletion, &topics), false).await?;
             }
             Ok(Placement::Replacing)
         }

@@ -217,7 +217,7 @@ pub async fn connect(config: ClientConfig) -> Result<Client, CommandError> {
     crate::error::refusal::remember(&config);
     let error = match Client::connect(config.clone()).await {
         Ok(client) => {
-            crate::input::confirm::note_cluster(&client);
+            crate::input::confirm::note_place(|| crate::input::confirm::cluster_name(&client));
             return Ok(client);
         }
         Err(error) => error,

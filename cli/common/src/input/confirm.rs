@@ -1,18 +1,20 @@
 //! The question before a command deletes something, and `--yes`, which answers it in advance.
 //!
 //! It is asked wherever a person can answer: standard input and standard error are terminals. That includes a wrapper
-//! script, which is how many reach their production cluster.
+//! script, which is how many reach their production cluster. Each question names the cluster, and says whether the change can
+//! be undone.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 
 use clap::Args;
+use weir_admin::undo::Undo;
 use weir_client::Client;
 
 use crate::error::{CommandError, Failure};
 
 /// The first line of a question.
-static CLUSTER: OnceLock<String> = OnceLock::new();
+static PLACE: OnceLock<String> = OnceLock::new();
 
 /// The option of commands that ask before they delete.
 #[derive(Clone, Copy, Debug, Default, Args)]
@@ -44,32 +46,47 @@ impl Confirmation {
 
     /// [`Self::ask`] for a loss that only the command has found out: a script needs `--yes` too.
     pub fn insist(self, question: &str) -> Result<(), CommandError> {
-        if !self.yes && !self.will_ask() {
-            return Err(Unconfirmed(question.trim_end_matches('?').to_owned()).into());
-        }
+        self.require(question)?;
         self.ask(question)
     }
 
-    /// Returns once `question`, such as "delete topic orders with 3 partitions?", is answered with yes.
+    /// Fails in a script without `--yes`, where nothing would answer `question`.
+    pub fn require(self, question: &str) -> Result<(), CommandError> {
+        if !self.yes && !self.will_ask() {
+            return Err(Unconfirmed(question.trim_end_matches('?').to_owned()).into());
+        }
+        Ok(())
+    }
+
+    /// [`Self::ask_with`] for a change that no undo takes back.
     pub fn ask(self, question: &str) -> Result<(), CommandError> {
+        self.ask_with(question, &Undo::Impossible)
+    }
+
+    /// Returns once `question`, such as "delete topic orders with 3 partitions?", is answered with yes.
+    pub fn ask_with(self, question: &str, undo: &Undo) -> Result<(), CommandError> {
         if !self.will_ask() {
             return Ok(());
         }
         let mut answer = String::new();
-        let asked = write!(io::stderr(), "{}{question} [y/N] ", CLUSTER.get().map_or("", String::as_str));
+        let place = PLACE.get().map_or("", String::as_str);
+        let asked = write!(io::stderr(), "{place}{}\n{question} [y/N] ", undo.remedy());
         asked.and_then(|()| io::stdin().read_line(&mut answer)).map_err(CommandError::Output)?;
         if is_yes(&answer) { Ok(()) } else { Err(Declined.into()) }
     }
 }
 
-/// Notes the cluster that questions name: the first one that the command has reached.
-pub(crate) fn note_cluster(client: &Client) {
-    CLUSTER.get_or_init(|| {
-        let metadata = client.metadata();
-        let id = metadata.cluster_id.as_deref().unwrap_or("without an id");
-        let address = client.config().bootstrap.first().map_or_else(String::new, |address| format!(" at {address}"));
-        format!("On cluster {id}{address}:\n")
-    });
+/// `cluster ID at HOST:PORT`.
+pub fn cluster_name(client: &Client) -> String {
+    let metadata = client.metadata();
+    let id = metadata.cluster_id.as_deref().unwrap_or("without an id");
+    let address = client.config().bootstrap.first().map_or_else(String::new, |address| format!(" at {address}"));
+    format!("cluster {id}{address}")
+}
+
+/// Notes the cluster or the registry that questions name: the first one that the command has reached.
+pub(crate) fn note_place(name: impl FnOnce() -> String) {
+    PLACE.get_or_init(|| format!("On {}:\n", name()));
 }
 
 fn is_yes(answer: &str) -> bool {

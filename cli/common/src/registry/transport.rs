@@ -21,6 +21,7 @@ use weir_services::LocalRegistry;
 
 use super::RegistryError;
 use crate::connection::{ExpectedCluster, RegistryAccess, RegistryChoice, RegistryLogin};
+use crate::input::confirm::note_place;
 use crate::output::remark;
 
 const LIMITS: Limits = Limits { max_body_bytes: 64 << 20, timeout: Duration::from_secs(30) };
@@ -142,6 +143,14 @@ impl Registry {
     /// Repeats each request for up to `patience`.
     pub fn waiting(self, patience: Duration) -> Self {
         Self { patience, ..self }
+    }
+
+    /// Locates the registry, so that a question names it, or its cluster.
+    pub async fn name_in_questions(&self) -> Result<(), RegistryError> {
+        let servers = self.servers.get_or_try_init(|| Box::pin(self.locate())).await?;
+        let origins = Vec::from_iter(servers.urls.iter().map(|url| url.origin().ascii_serialization()));
+        note_place(|| format!("the schema registry at {}", origins.join(", ")));
+        Ok(())
     }
 
     pub async fn get<T: DeserializeOwned>(&self, route: Route) -> Result<T, RegistryError> {

@@ -1,6 +1,9 @@
-//! The records that a change of a topic's settings would delete. Pure.
+//! The records that a change of a topic's settings would delete, and the state that goes with a topic of Weir's own. Pure.
 
 use std::collections::BTreeMap;
+
+use weir_client::host::SCHEMAS_TOPIC;
+use weir_protocol::own_topics::{APPLY_TOPIC, DELIVERIES_TOPIC, QUERIES_TOPIC, USAGE_TOPIC};
 
 use crate::setting::{ConfigSource, Setting};
 use crate::text::quantity::unit_ms;
@@ -19,6 +22,18 @@ const DEFAULT_RETENTION_MS: &str = "604800000";
 
 /// New values by key. With `None` the topic inherits its value again.
 pub type Changes = BTreeMap<String, Option<String>>;
+
+/// The state that one of Weir's services keeps in this topic.
+pub fn state_in(topic: &str) -> Option<&'static str> {
+    match topic {
+        SCHEMAS_TOPIC => Some("all schemas of the registry, without which their records cannot be decoded"),
+        DELIVERIES_TOPIC => Some("the definitions and positions of all deliveries"),
+        QUERIES_TOPIC => Some("the console's saved queries and dashboards"),
+        APPLY_TOPIC => Some("the list of what `weir apply` has created, without which --prune deletes none of it"),
+        USAGE_TOPIC => Some("the usage from which `weir cluster usage` makes bills"),
+        _ => None,
+    }
+}
 
 /// The value that applies unless the topic sets one, in the unit of the topic's key. `None` if brokers do not tell it.
 pub fn inherited(setting: &Setting) -> Option<String> {

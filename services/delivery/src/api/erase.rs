@@ -10,8 +10,11 @@ pub const MAX_ERASED_KEYS: usize = 1000;
 /// The most bytes in those keys.
 pub const MAX_ERASED_KEY_BYTES: usize = 400_000;
 
-/// Refuses keys beyond the limits.
+/// Refuses an empty key, and keys beyond the limits.
 pub fn check_erased_keys(keys: &[String]) -> Result<(), String> {
+    if keys.iter().any(String::is_empty) {
+        return Err("a key is empty, as when a variable of the shell is not set".to_owned());
+    }
     if (1..=MAX_ERASED_KEYS).contains(&keys.len())
         && keys.iter().map(String::len).sum::<usize>() <= MAX_ERASED_KEY_BYTES
     {

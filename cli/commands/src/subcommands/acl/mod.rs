@@ -15,6 +15,7 @@ use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
+use crate::losses;
 use crate::output::{self, Format, words};
 use crate::terminal;
 
@@ -133,7 +134,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
                 (true, false, _) => return Err(NoSuchAcl.into()),
                 (true, true, Format::Table) => return output::print("there was no such ACL"),
                 (true, true, Format::Json) => {}
-                (false, ..) => confirmation.ask(&question(&acls))?,
+                (false, ..) => losses::ask(&admin, *confirmation, (&question(&acls), &[]), false).await?,
             }
             admin.delete_acls(&acls).await.map_err(|error| failed("delete the ACLs", error))?;
             let warnings = overlaps::of_deletion(&acls, &present(&admin).await);
@@ -177,7 +178,7 @@ fn failed(doing: &str, error: ClientError) -> CommandError {
 fn question(acls: &[Acl]) -> String {
     let lines = acls.iter().take(SHOWN_IN_QUESTION).map(|acl| terminal::escaped(&sentence(acl), &[]) + "\n");
     let count = if acls.len() == 1 { "this ACL".to_owned() } else { format!("{} ACLs", acls.len()) };
-    format!("{}delete {count}?", lines.collect::<String>())
+    format!("{}delete {count}", lines.collect::<String>())
 }
 
 fn list(acls: &[Acl], format: Format) -> Result<(), CommandError> {

@@ -157,13 +157,8 @@ async fn confirm(
             let lossy = values.iter().filter(|(name, value)| broker_keeps_less(before, name, value.as_deref()));
             let names = Vec::from_iter(lossy.map(|(name, _)| name.as_str()));
             let question = format!("change {} of {resource}, so that less is kept", names.join(", "));
-            if names.iter().any(|name| weir_controller::retention::Retention::has_key(name)) {
-                losses::ask(admin, *confirmation, (&question, &[]), false).await
-            } else if names.is_empty() {
-                Ok(())
-            } else {
-                confirmation.ask(&format!("{question}?"))
-            }
+            let is_final = !names.iter().all(|name| weir_controller::retention::Retention::has_key(name));
+            if names.is_empty() { Ok(()) } else { losses::ask(admin, *confirmation, (&question, &[]), is_final).await }
         }
         _ => Ok(()),
     }

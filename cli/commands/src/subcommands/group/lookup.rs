@@ -4,9 +4,11 @@ use weir_admin::groups::lookup;
 use weir_admin::queues::bookmark;
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_client::{Admin, GroupDescription, GroupMember};
+use weir_private::groups::SHARE;
 
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
+use crate::losses;
 
 /// Most members that an error names.
 const NAMED_MEMBERS: usize = 5;
@@ -73,11 +75,18 @@ pub(super) async fn confirm(
     for name in names {
         queues.extend(bookmark::queue_of(admin, name).await);
     }
-    if queues.is_empty() {
-        return confirmation.ask(&format!("{deletion}?"));
+    if !queues.is_empty() {
+        let queues = queues.join(" or ");
+        return confirmation
+            .insist(&format!("{deletion}, so that a redrive of queue {queues} sends settled dead letters again?"));
     }
-    let queues = queues.join(" or ");
-    confirmation.insist(&format!("{deletion}, so that a redrive of queue {queues} sends settled dead letters again?"))
+    if !confirmation.will_ask() {
+        return Ok(());
+    }
+    // The brokers keep no former progress of a share group.
+    let is_final =
+        admin.describe_groups_of_any_type(names).await.values().flatten().any(|group| group.group_type == SHARE);
+    losses::ask(admin, confirmation, (deletion, &[]), is_final).await
 }
 
 /// The groups whose names come close; none if the groups cannot be listed.

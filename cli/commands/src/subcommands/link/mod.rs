@@ -124,9 +124,10 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
         Action::Rewind(arguments) => rewind::run(&cluster.connect().await?, arguments, format).await,
         Action::Delete { link: Named { name }, with_topics, if_exists, confirmation } => {
             let topics = if with_topics { ", and its topics here that are not promoted" } else { "" };
+            let client = cluster.connect().await?;
             confirmation.ask(&format!("delete link {name}{topics}?"))?;
             let request = LinkRequest::Delete { name: name.clone(), with_topics };
-            match change(&cluster.connect().await?, &request).await {
+            match change(&client, &request).await {
                 Ok(topics) if topics.is_empty() => output::done(format, &format!("deleted link {name}")),
                 Ok(topics) => {
                     output::done(format, &format!("deleted link {name}, and {}", counted(topics.len(), "topic")))

@@ -133,8 +133,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
             if unclean {
                 let names = Vec::from_iter(partitions.iter().map(ToString::to_string)).join(", ");
                 confirmation.ask(&format!(
-                    "`weir undo` cannot take this back. elect a leader of {names} that is not in sync, and lose the \
-                     acknowledged records that it lacks?"
+                    "elect a leader of {names} that is not in sync, and lose the acknowledged records that it lacks?"
                 ))?;
             }
             let election = if unclean { Election::Unclean } else { Election::Preferred };

@@ -14,7 +14,6 @@ use weir_admin::queues::readers;
 use weir_admin::setting::{ConfigSource, Setting, settings};
 use weir_admin::text::shell::quoted;
 use weir_admin::topics::lookup::find;
-use weir_admin::undo::Undo;
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_client::{Admin, ConfigChange, ConfigResource, TopicSelector};
 use weir_delivery::api;
@@ -27,6 +26,7 @@ use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
+use crate::losses;
 use crate::output::{self, Format};
 
 /// Delete a queue with its settings, its topic and its dead letters.
@@ -86,13 +86,13 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let used = Vec::from_iter(topics.iter().chain(plan.kept_topics.keys()).map(String::as_str));
     copies::refuse(admin, format!("delete queue {name}"), &used).await?;
     if arguments.confirmation.will_ask() {
-        let question = if topics.is_empty() {
-            format!("delete queue {name} and its progress?")
-        } else {
-            let remedy = Undo::of(admin.client(), topics).await.remedy();
-            format!("{remedy}delete queue {name}, and {} with all records?", topics.join(" and "))
-        };
-        arguments.confirmation.ask(&question)?;
+        let mut deletion = format!("delete queue {name} and its progress");
+        if !topics.is_empty() {
+            let records = losses::all_records(admin, topics).await;
+            deletion =
+                format!("delete {} with {records}, and for good the progress of queue {name}", topics.join(" and "));
+        }
+        losses::ask(admin, arguments.confirmation, (&deletion, topics), topics.is_empty()).await?;
         check_unused(admin, name).await?;
     }
     delete_topics(admin, topics).await?;

@@ -36,6 +36,11 @@ pub(super) async fn run(registry: &Registry, arguments: &Arguments, format: Form
         None => ("subject", subject.clone()),
     };
     let effect = if arguments.permanent { " for good, so that its records cannot be decoded" } else { "" };
+    if arguments.confirmation.will_ask()
+        && let Err(error) = registry.name_in_questions().await
+    {
+        return Err(registry.explain(error, "delete from", subject).await);
+    }
     arguments.confirmation.ask(&format!("delete {kind} {name}{effect}?"))?;
     let mut deletions = Deletions::of(kind);
     match delete(registry, arguments).await {

@@ -107,6 +107,12 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     find(admin, name).await?;
     let changes = arguments.changes();
     let replication = plan_replication(admin, arguments, &changes).await?;
+    if let Some(count) = arguments.partitions.filter(|_| !arguments.validate_only) {
+        let question = format!(
+            "give topic {name} {count} partitions, so that a key's new records may be read before its old ones?"
+        );
+        arguments.confirmation.ask(&question)?;
+    }
     if !changes.is_empty() {
         if !arguments.validate_only {
             crate::losses::ask_before_settings(admin, arguments.confirmation, name, &changes).await?;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use weir_admin::dependents;
-use weir_admin::log_position::LogPosition;
+use weir_admin::topics::losses::state_in;
 use weir_admin::undo;
 use weir_client::{Admin, TopicSelector};
 use weir_delivery::api;
@@ -44,13 +44,10 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         for delivery in api::list_unless_kafka(admin.client()).await.unwrap_or_default() {
             arguments.names.iter().filter_map(|topic| delivery.use_of(topic)).for_each(|warning| remark(&warning));
         }
-        let mut records = Some(0);
-        for name in &arguments.names {
-            records =
-                records.zip(losses::count(admin, name, LogPosition::Latest).await).map(|(sum, count)| sum + count);
-        }
-        let records = records.map_or_else(String::new, |count| format!("{count} "));
-        let deletion = format!("delete {} and all {records}records in it", arguments.names.join(", "));
+        let records = losses::all_records(admin, &arguments.names).await;
+        let mut deletion = format!("delete {} and {records} in it", arguments.names.join(", "));
+        deletion
+            .extend(arguments.names.iter().filter_map(|name| state_in(name)).map(|state| format!(", and so {state}")));
         losses::ask(admin, arguments.confirmation, (&deletion, &arguments.names), arguments.purge).await?;
     }
     let targets: Vec<_> = arguments.names.iter().cloned().map(TopicSelector::Name).collect();

@@ -4,13 +4,14 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use weir_admin::access::users::{access_keys, create_access_key, delete_access_key, user_name};
 use weir_admin::text::timestamp;
-use weir_client::{Client, PrivateApiError};
+use weir_client::{Admin, Client, PrivateApiError};
 use weir_private::accounts::AccessKeyListing;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
+use crate::losses;
 use crate::output::deletions::Deletions;
 use crate::output::{self, Format, words};
 
@@ -81,7 +82,8 @@ pub(super) async fn run(client: &Client, arguments: &Arguments, format: Format) 
             }
         }
         Action::Delete { ids, if_exists, confirmation } => {
-            confirmation.ask(&format!("delete the access key {}?", ids.join(", ")))?;
+            let deletion = format!("delete the access key {}", ids.join(", "));
+            losses::ask(&Admin::new(client.clone()), *confirmation, (&deletion, &[]), false).await?;
             let mut deletions = Deletions::of("access key");
             for id in ids {
                 match delete_access_key(client, id).await {

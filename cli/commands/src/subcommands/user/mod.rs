@@ -22,6 +22,7 @@ use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
+use crate::losses;
 use crate::output::deletions::Deletions;
 use crate::output::{self, Format, numbers, words};
 
@@ -58,7 +59,7 @@ enum Action {
     /// Issue, list and delete access keys for AWS_MSK_IAM.
     #[command(alias = "keys")]
     Key(key::Arguments),
-    /// Delete users, with their passwords and access keys.
+    /// Delete users, with their passwords and access keys. To delete its own user, a script needs --yes.
     #[command(alias = "rm", after_help = examples!["weir user delete bob"])]
     Delete {
         /// Their names.
@@ -111,11 +112,18 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::Password(new) => password::change(&admin, new, format).await,
         Action::Key(key) => key::run(admin.client(), key, format).await,
         Action::Delete { names, if_exists, confirmation } => {
-            confirmation.ask(&format!("delete {}, with the password and all access keys?", names.join(", ")))?;
+            let own = admin.client().config().login.as_ref().and_then(Login::user);
+            let mut deletion = format!("delete {}, with the password and all access keys", names.join(", "));
+            // Only a deletion of the own user can leave no administrator: any other leaves this one.
+            if let Some(own) = own.filter(|own| names.iter().any(|name| name.as_str() == *own)) {
+                deletion +=
+                    &format!(", although you are logged in as {own} and no other administrator may be left to undo it");
+                confirmation.require(&deletion)?;
+            }
+            losses::ask(&admin, *confirmation, (&deletion, &[]), false).await?;
             let (users, keys) = (users(&admin).await?, key::all(admin.client()).await?);
             let mut deletions = Deletions::of("user");
             // Deleting the command's own user ends its connections.
-            let own = admin.client().config().login.as_ref().and_then(Login::user);
             let mut names = Vec::from_iter(names);
             names.sort_by_key(|name| own == Some(name.as_str()));
             for name in names {

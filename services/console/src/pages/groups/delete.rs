@@ -2,6 +2,7 @@
 
 use maud::html;
 use weir_admin::queues::bookmark;
+use weir_admin::undo::Undo;
 use weir_private::groups::Group;
 use weir_protocol::error_code::ErrorCode;
 
@@ -16,10 +17,13 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let admin = visit.admin();
     let queue = bookmark::queue_of(&admin, &group.name).await;
     let repeats = queue.map(|queue| format!(" A redrive of queue {queue} then sends settled dead letters again."));
+    let undo = if group.is_queue() { Undo::Impossible } else { Undo::of(visit.client(), &[]).await };
     let loss = format!(
-        "The group {} and its offsets are deleted for good.{}",
+        "The group {} and its offsets are deleted{}.{} {}",
         text::plain(&group.name),
-        repeats.unwrap_or_default()
+        undo.finality(),
+        repeats.unwrap_or_default(),
+        undo.remedy()
     );
     let plan = lookup::check_changeable(visit, group, "delete")
         .await

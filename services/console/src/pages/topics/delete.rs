@@ -2,9 +2,10 @@
 
 use maud::html;
 use weir_admin::dependents;
+use weir_admin::topics::losses::state_in;
 use weir_admin::undo::Undo;
 use weir_client::TopicSelector;
-use weir_client::host::{Resource, SCHEMAS_TOPIC};
+use weir_client::host::Resource;
 use weir_delivery::api;
 use weir_protocol::acl::Operation;
 
@@ -28,9 +29,8 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let sums = survey.sums();
     let fields = html! {
         input type="hidden" name="id" value=(id);
-        @if survey.topic.is_internal {
-            @let content = if name == SCHEMAS_TOPIC { "all schemas" } else { "its own state" };
-            (parts::notice(Tone::Bad, &format!("The cluster keeps {content} in this topic."), ""))
+        @if let Some(state) = state_in(name).or(survey.topic.is_internal.then_some("the cluster's own state")) {
+            (parts::notice(Tone::Bad, &format!("This topic has {state}."), ""))
         }
         @for warning in &warnings { (parts::notice(Tone::Warning, warning, "")) }
         dl.facts {
@@ -43,7 +43,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let plan = Plan::new(TopicSelector::Id(id), Command::new("topic delete").word(name));
     let undo = Undo::of(visit.client(), &[name.to_owned()]).await;
     let loss = format!("Delete {name} and all its records{}. {}", undo.finality(), undo.remedy());
-    let plan = plan.destroys(loss.trim_end().to_owned());
+    let plan = plan.destroys(loss);
     let delete = |topic| async move {
         for (_, outcome) in visit.admin().delete_topics(&[topic]).await? {
             outcome?;

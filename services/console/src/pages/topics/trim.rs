@@ -65,7 +65,7 @@ async fn plan(visit: &Visit, topic: &TopicMetadata) -> Result<Plan<Trim>, Proble
     let undo = Undo::of(visit.client(), &[name.to_owned()]).await;
     let loss = format!("Delete the records of {name} before {written}{}: {offsets} at present.", undo.finality());
     let loss = format!("{loss} {}", undo.remedy());
-    Ok(Plan::new(trim, command).preview(preview).destroys(loss.trim_end().to_owned()))
+    Ok(Plan::new(trim, command).preview(preview).destroys(loss))
 }
 
 fn preview(Trim { starts, first_kept }: &Trim) -> Html {
