@@ -66,7 +66,7 @@ def test_apply_exempts_topics_before_it_shortens_the_retention_of_all(site):
     cluster = site.start(settings={"log.retention.ms": -1})
     written = cluster.write(cluster.create("ledger"), values("old", 10), timestamp=1)
     exempt = topics("ledger", settings={"retention.ms": 9_876_543_210_000})
-    cluster.weir("apply", declare(cluster, settings={"log.retention.ms": 123_456_789}, topics=exempt))
+    cluster.weir("apply", declare(cluster, settings={"log.retention.ms": 123_456_789}, topics=exempt), "--yes")
     # In the other order, only a check of the retention between both changes would show the loss.
     metadata = cluster.nodes[1].segments("__cluster_metadata")
     assert metadata.index(b"9876543210000") < metadata.index(b"123456789")

@@ -79,6 +79,7 @@ fn user(settings: &Settings) -> Option<String> {
 /// Fits the files of a production cluster to a temporary broker.
 pub(crate) fn fit_to_temporary(declaration: &mut Declaration, settings: &Settings) {
     let has_acls = !settings.text(key!("authorizer.class.name")).is_empty();
+    declaration.clusters.clear();
     let mut skipped = Vec::new();
     declaration.items.retain(|item, declared| {
         if let Wanted::Topic(shape) = &mut declared.wanted {
@@ -103,7 +104,7 @@ pub(crate) async fn once(access: &Access, declaration: &Declaration) -> Result<(
     let client = Client::connect(access.client.clone()).await;
     let admin = Admin::new(client.map_err(|error| CommandError::client("reach the cluster", error))?);
     let run = Run::prepare(&admin, access.registry.as_ref(), declaration, Options::default()).await?;
-    if let Some(change) = run.harmful_change().await? {
+    if let Some(change) = run.harmful_change(|_| true).await? {
         return Err(NeedsOperator(change.item.clone()).into());
     }
     run.carry_out(

@@ -51,6 +51,7 @@ impl<'a> Run<'a> {
         declaration: &'a Declaration,
         options: Options,
     ) -> Result<Self, CommandError> {
+        declaration.check_cluster(admin.client().metadata().cluster_id.as_deref())?;
         let claims = Ledger::new(admin, declaration.set.as_deref()).read().await?;
         let undeclared = claims.own.keys().filter(|item| !declaration.items.contains_key(item));
         let mut cluster = survey::of(admin, declaration, &Vec::from_iter(undeclared)).await?;
@@ -63,9 +64,9 @@ impl<'a> Run<'a> {
         Ok(Self { plan, admin, registry, declaration, cluster })
     }
 
-    /// A change with a loss that concerns existing records. A client may have created a topic just before the files.
-    pub(super) async fn harmful_change(&self) -> Result<Option<&Change>, CommandError> {
-        for change in self.plan.changes.iter().filter(|change| !change.losses.is_empty()) {
+    /// A change that `is_meant`, with a loss that concerns existing records. A client may have created a topic just before the files.
+    pub(crate) async fn harmful_change(&self, is_meant: fn(&Change) -> bool) -> Result<Option<&Change>, CommandError> {
+        for change in self.plan.changes.iter().filter(|change| !change.losses.is_empty() && is_meant(change)) {
             let is_harmless = match (&change.item, change.item.topic()) {
                 (Item::Delivery(_), _) => change.before.is_none() && !change.is_repetition,
                 (_, Some(topic)) => losses::spans(self.admin, &self.cluster, &[topic]).await? == [Some(0)],

@@ -19,7 +19,8 @@ fn serve(home: &TempDir, text: &str) -> Command {
 #[test]
 fn a_temporary_broker_has_its_items_when_it_prints_its_addresses() {
     let home = TempDir::new().unwrap();
-    let text = "topics: [{name: orders, replicationFactor: 3, settings: {remote.storage.enable: true}}]\n\
+    let text = "cluster: production\n\
+                topics: [{name: orders, replicationFactor: 3, settings: {remote.storage.enable: true}}]\n\
                 acls: [{principal: bob, topic: orders, allow: read}]\n\
                 queues: [{name: orders}]\nschemas: [{subject: s, type: json, schema: '{}'}]";
     let mut command = serve(&home, text);

@@ -88,6 +88,7 @@ fn a_policy_moves_from_a_topic_to_the_brokers_only_in_two_runs() {
     site.apply(&format!("{policy}\ntopics: [{{name: a, settings: {{retention.ms: 1}}}}]"), "").failed(1, &["two runs"]);
     site.apply(compacted, "").said(0, &[]);
     site.apply(&format!("{policy}\n{TOPIC}"), "--prune --yes").failed(1, &["main.yaml:2", "two runs"]);
-    site.apply(&format!("{policy}\n{compacted}"), "").said(0, &["applied 1 change"]);
+    site.apply(&format!("{policy}\n{compacted}"), "").said(1, &["may be lost", "--yes"]);
+    site.apply(&format!("{policy}\n{compacted}"), "--yes").said(0, &["applied 1 change"]);
     site.apply(&format!("{policy}\n{TOPIC}"), "--prune").said(0, &["applied 1 change"]);
 }

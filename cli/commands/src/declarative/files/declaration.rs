@@ -19,6 +19,8 @@ use crate::declarative::item::{Item, Scope, Shape, Wanted, is_internal};
 pub(crate) struct Declaration {
     /// The name under which the cluster stores what these files have created.
     pub(crate) set: Option<String>,
+    /// Each id by which a document names the only cluster that it is for.
+    pub(crate) clusters: Vec<(String, Place)>,
     /// `None` if a single file was read.
     pub(crate) folder: Option<PathBuf>,
     /// The name of that single file, and the names of the other files beside it.
@@ -47,6 +49,16 @@ impl Declaration {
     /// Whether the files allow the cluster to add partitions to a topic.
     pub(crate) fn lets_grow(&self, topic: &str) -> bool {
         self.items.contains_key(&Item::Setting(Scope::Topic(topic.to_owned()), "serverless.partitions.max".to_owned()))
+    }
+
+    /// Rejects files that name another cluster than the one with this id.
+    pub(crate) fn check_cluster(&self, id: Option<&str>) -> Result<(), Mistake> {
+        let Some((named, place)) = self.clusters.iter().find(|(named, _)| Some(named.as_str()) != id) else {
+            return Ok(());
+        };
+        let problem =
+            format!("the files are for cluster {named}, and this is cluster {}", id.unwrap_or("without an id"));
+        Err(place.mistake(&problem, "check the path, and --context or --bootstrap; nothing was changed"))
     }
 
     pub(super) fn name_set(&mut self, node: &Node) -> Result<(), Mistake> {

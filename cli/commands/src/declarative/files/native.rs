@@ -86,9 +86,12 @@ pub(crate) fn resource_key(resource_type: ResourceType) -> &'static str {
 }
 
 pub(super) fn add(declaration: &mut Declaration, document: &Node) -> Result<(), Mistake> {
-    document.check_keys(&[&["set", "settings"][..], &SECTIONS.map(|section| section.name)].concat())?;
+    document.check_keys(&[&["set", "cluster", "settings"][..], &SECTIONS.map(|section| section.name)].concat())?;
     if let Some(set) = document.get("set") {
         declaration.name_set(set)?;
+    }
+    if let Some(cluster) = document.get("cluster") {
+        declaration.clusters.push((cluster.name()?.to_owned(), cluster.place.clone()));
     }
     declaration.add_settings(&Scope::Cluster, document.get("settings"))?;
     for section in SECTIONS {

@@ -11,7 +11,7 @@ use weir_admin::finding::counted;
 use weir_admin::setting::settings;
 use weir_admin::text::quantity;
 use weir_admin::topics::losses::losses;
-use weir_client::{Admin, ConfigResource, Isolation, OffsetSpec};
+use weir_client::{Admin, ConfigResource, Isolation, Login, OffsetSpec};
 use weir_delivery::api;
 use weir_delivery::settings::{Options, flag};
 use weir_protocol::acl::Permission;
@@ -31,6 +31,7 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
     let brokers = if needs_brokers { read_brokers(admin).await } else { Brokers::default() };
     add_of_cluster(admin, &brokers, plan).await?;
     brokers.add_of_last_grants(cluster, &mut plan.changes);
+    let own_user = admin.client().config().login.as_ref().and_then(Login::user);
     let mut deleted = BTreeMap::new();
     let mut configured: BTreeMap<String, Vec<&mut Change>> = BTreeMap::new();
     for change in &mut plan.changes {
@@ -50,6 +51,11 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
             {
                 change.losses.push("With one replica, the loss of a disk will lose records.".to_owned());
             }
+            Item::Credential(name, _) if change.action == Action::Delete && own_user == Some(name.as_str()) => {
+                change
+                    .losses
+                    .push("You are logged in as this user, and no other administrator may be left.".to_owned());
+            }
             Item::Setting(Scope::Topic(name), _) if cluster.topic_of(&change.item).is_some() => {
                 configured.entry(name.clone()).or_default().push(change);
             }
@@ -60,7 +66,7 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
         add_of_topics(admin, cluster, &mut deleted).await?;
         add_of_dependents(admin, deleted).await;
     }
-    add_of_settings(admin, &brokers, configured).await
+    add_of_settings(admin, cluster, &brokers, configured).await
 }
 
 /// Leaves out the brokers that do not answer. A user with rights to topics alone gets no answer.
@@ -170,18 +176,30 @@ async fn add_of_topics(
 /// The changes of one topic are judged together. Their losses are shown at the last deletion, or else at the last change.
 async fn add_of_settings(
     admin: &Admin,
+    cluster: &Cluster,
     brokers: &Brokers,
     configured: BTreeMap<String, Vec<&mut Change>>,
 ) -> Result<(), Failed> {
     let asked = Vec::from_iter(configured.keys().map(|name| (&**name, None)));
     let mut described = topic_settings(admin, &asked).await?;
+    let mut lossy = BTreeMap::new();
     for (name, changes) in configured {
         let values = changes.iter().filter_map(|change| change.setting()).collect();
         let settings = described.remove(&name).unwrap_or_default().settings;
         let mut found = losses(&settings, &values);
         found.extend(brokers.may_end_backups(&settings, &values).then_some("The topic may no longer be backed up."));
-        if let Some(change) = changes.into_iter().max_by_key(|change| change.action == Action::Delete) {
+        if let Some(change) = changes.into_iter().max_by_key(|change| change.action == Action::Delete)
+            && !found.is_empty()
+        {
             change.losses.extend(found.into_iter().map(str::to_owned));
+            lossy.insert(name, change);
+        }
+    }
+    if !lossy.is_empty() {
+        let spans = spans(admin, cluster, &Vec::from_iter(lossy.keys().map(String::as_str))).await?;
+        for (change, span) in lossy.into_values().zip(spans) {
+            let count = span.filter(|count| *count > 0);
+            change.losses.extend(count.map(|count| format!("The topic has up to {}.", counted(count, "record"))));
         }
     }
     Ok(())

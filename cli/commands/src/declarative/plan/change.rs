@@ -4,6 +4,7 @@ use std::fmt;
 
 use weir_admin::access::quotas;
 use weir_admin::text::quantity::readable_value_of_setting;
+use weir_controller::retention::Retention;
 use weir_delivery::settings::Options;
 
 use crate::declarative::item::{Actual, Item, Shape, Wanted, WantedDelivery};
@@ -45,6 +46,23 @@ impl Change {
         match &self.action {
             Action::Create(wanted) | Action::Update(wanted) => Some(wanted),
             Action::Delete => None,
+        }
+    }
+
+    /// Whether its losses, if it has some, are deleted records or rows, or the end of their protection.
+    pub(crate) fn may_delete_data(&self) -> bool {
+        match self.wanted() {
+            Some(Wanted::Delivery(delivery)) => delivery.options.row_loss(&self.former_options()).is_some(),
+            _ => matches!(self.item, Item::Setting(..)),
+        }
+    }
+
+    /// Whether the brokers keep what it takes away, for `weir undo`.
+    pub(crate) fn is_undoable(&self) -> bool {
+        match &self.item {
+            Item::Topic(_) | Item::Credential(..) | Item::Acl(_) | Item::Quota(..) => self.action == Action::Delete,
+            Item::Setting(_, key) => !self.losses.is_empty() && Retention::has_key(key),
+            _ => false,
         }
     }
 
