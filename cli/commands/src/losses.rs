@@ -3,11 +3,10 @@
 use weir_admin::brokers::Unanswered;
 use weir_admin::log_position::LogPosition;
 use weir_admin::setting::settings;
-use weir_admin::topics::losses::{Changes, losses};
+use weir_admin::topics::losses::{Changes, is_final, losses};
 use weir_admin::topics::trim::Trim;
 use weir_admin::undo::Undo;
 use weir_client::{Admin, ConfigChange, ConfigResource};
-use weir_controller::retention::Retention;
 use weir_private::undo::ChangeId;
 use weir_protocol::clock::now_ms;
 
@@ -39,7 +38,7 @@ pub(crate) async fn all_records(admin: &Admin, topics: &[String]) -> String {
 }
 
 /// The number of a topic's records before `position`, if the leaders tell it.
-async fn count(admin: &Admin, topic: &str, position: LogPosition) -> Option<i64> {
+pub(crate) async fn count(admin: &Admin, topic: &str, position: LogPosition) -> Option<i64> {
     let partitions = topic_lookup::partitions(admin, topic, &[]).await.ok()?;
     Some(Trim::plan(admin.client(), partitions, position).await.ok()?.offsets())
 }
@@ -67,9 +66,6 @@ pub(crate) async fn ask_before_settings(
         }
     };
     let changes = Changes::from_iter(changes.iter().map(|(name, change)| (name.clone(), value(name, change))));
-    let mut not_undone = changes.clone();
-    not_undone.retain(|key, _| !Retention::has_key(key));
-    let is_final = !losses(&present, &not_undone).is_empty();
     let losses = losses(&present, &changes);
     if losses.is_empty() {
         return Ok(());
@@ -83,7 +79,7 @@ pub(crate) async fn ask_before_settings(
     });
     crate::output::remark(&losses.join(" "));
     let question = format!("change the settings of topic {topic}{records}");
-    ask(admin, confirmation, (&question, &[topic.to_owned()]), is_final).await
+    ask(admin, confirmation, (&question, &[topic.to_owned()]), is_final(&present, &changes)).await
 }
 
 /// A request about undoable changes has failed.

@@ -130,6 +130,6 @@ async fn confirm(admin: &Admin, run: &Run<'_>, confirmation: Confirmation) -> Re
         confirmation.require(question)?;
     }
     let is_undoable =
-        changes.iter().any(Change::is_undoable) && changes.iter().all(|it| it.losses.is_empty() || it.is_undoable());
+        changes.iter().any(|it| it.is_undoable) && changes.iter().all(|it| it.losses.is_empty() || it.is_undoable);
     losses::ask(admin, confirmation, (question, &[]), !is_undoable).await
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use weir_client::host::SCHEMAS_TOPIC;
+use weir_controller::retention::Retention;
 use weir_protocol::own_topics::{APPLY_TOPIC, DELIVERIES_TOPIC, QUERIES_TOPIC, USAGE_TOPIC};
 
 use crate::setting::{ConfigSource, Setting};
@@ -65,6 +66,13 @@ pub fn losses(settings: &[Setting], changes: &Changes) -> Vec<&'static str> {
         (gains("unclean.leader.election.enable", "true"), BY_ELECTION),
     ];
     ways.into_iter().filter_map(|(applies, sentence)| applies.then_some(sentence)).collect()
+}
+
+/// Whether `changes` lose records in a way that no undo takes back.
+pub fn is_final(settings: &[Setting], changes: &Changes) -> bool {
+    let mut others = changes.clone();
+    others.retain(|key, _| !Retention::has_key(key));
+    !losses(settings, &others).is_empty()
 }
 
 /// The settings after the changes.

@@ -10,8 +10,9 @@ use weir_admin::failure::Failed;
 use weir_admin::finding::counted;
 use weir_admin::setting::settings;
 use weir_admin::text::quantity;
-use weir_admin::topics::losses::losses;
+use weir_admin::topics::losses::{Changes, is_final, losses};
 use weir_client::{Admin, ConfigResource, Isolation, Login, OffsetSpec};
+use weir_controller::retention::Retention;
 use weir_delivery::api;
 use weir_delivery::settings::{Options, flag};
 use weir_protocol::acl::Permission;
@@ -131,6 +132,7 @@ async fn add_of_cluster(admin: &Admin, brokers: &Brokers, plan: &mut Plan) -> Re
     let topics = admin.list_topics().await.map_err(|error| Failed::new("list the topics", error))?;
     if topics.keys().any(|name| !is_internal(name)) {
         for change in lossy {
+            change.is_undoable = change.setting().is_some_and(|(key, _)| Retention::has_key(&key));
             change.losses.push("Records, backups or offsets that depend on this setting may be lost.".to_owned());
         }
     }
@@ -184,14 +186,16 @@ async fn add_of_settings(
     let mut described = topic_settings(admin, &asked).await?;
     let mut lossy = BTreeMap::new();
     for (name, changes) in configured {
-        let values = changes.iter().filter_map(|change| change.setting()).collect();
+        let values: Changes = changes.iter().filter_map(|change| change.setting()).collect();
         let settings = described.remove(&name).unwrap_or_default().settings;
         let mut found = losses(&settings, &values);
+        let is_undoable = !found.is_empty() && !is_final(&settings, &values);
         found.extend(brokers.may_end_backups(&settings, &values).then_some("The topic may no longer be backed up."));
         if let Some(change) = changes.into_iter().max_by_key(|change| change.action == Action::Delete)
             && !found.is_empty()
         {
             change.losses.extend(found.into_iter().map(str::to_owned));
+            change.is_undoable = is_undoable;
             lossy.insert(name, change);
         }
     }

@@ -4,7 +4,6 @@ use std::fmt;
 
 use weir_admin::access::quotas;
 use weir_admin::text::quantity::readable_value_of_setting;
-use weir_controller::retention::Retention;
 use weir_delivery::settings::Options;
 
 use crate::declarative::item::{Actual, Item, Shape, Wanted, WantedDelivery};
@@ -19,6 +18,8 @@ pub(crate) struct Change {
     pub(crate) losses: Vec<String>,
     /// Whether the item is a new delivery that repeats the work of an undeclared one.
     pub(crate) is_repetition: bool,
+    /// Whether the brokers keep what it takes away, for `weir undo`.
+    pub(crate) is_undoable: bool,
 }
 
 #[derive(Debug, PartialEq)]
@@ -31,7 +32,16 @@ pub(crate) enum Action {
 
 impl Change {
     pub(super) fn new(item: &Item, action: Action, before: Option<&Actual>) -> Self {
-        Self { item: item.clone(), action, before: before.cloned(), losses: Vec::new(), is_repetition: false }
+        let is_kept = matches!(item, Item::Topic(_) | Item::Credential(..) | Item::Acl(_) | Item::Quota(..));
+        let is_undoable = is_kept && action == Action::Delete;
+        Self {
+            item: item.clone(),
+            action,
+            before: before.cloned(),
+            losses: Vec::new(),
+            is_repetition: false,
+            is_undoable,
+        }
     }
 
     pub(crate) fn verb(&self) -> &'static str {
@@ -54,15 +64,6 @@ impl Change {
         match self.wanted() {
             Some(Wanted::Delivery(delivery)) => delivery.options.row_loss(&self.former_options()).is_some(),
             _ => matches!(self.item, Item::Setting(..)),
-        }
-    }
-
-    /// Whether the brokers keep what it takes away, for `weir undo`.
-    pub(crate) fn is_undoable(&self) -> bool {
-        match &self.item {
-            Item::Topic(_) | Item::Credential(..) | Item::Acl(_) | Item::Quota(..) => self.action == Action::Delete,
-            Item::Setting(_, key) => !self.losses.is_empty() && Retention::has_key(key),
-            _ => false,
         }
     }
 
