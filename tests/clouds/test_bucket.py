@@ -38,7 +38,7 @@ def test_an_error_has_the_remedy_of_its_cloud(request, cloud, answer, words):
 
 
 def test_tiered_and_backed_up_records_survive_the_loss_of_all_disks(store, new_cluster):
-    settings = store.place() | store.keys | {"bucket.upload.interval.ms": 2000, "bucket.backup.all.topics": "true"}
+    settings = store.place() | store.keys | {"bucket.upload.interval.ms": 2000}
     values = [f"{number:0200}" for number in range(1000)]
     lost = new_cluster(settings=settings)
     topics = [lost.topic(settings={"remote.storage.enable": "true"}), lost.topic()]

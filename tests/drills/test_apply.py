@@ -46,7 +46,7 @@ def test_an_interrupted_apply_is_repeated_and_pruned(site, ended_by, may_stay):
 
 
 def test_apply_prunes_only_its_own_after_a_restore_and_that_can_be_undone(site):
-    cluster = site.start(settings={"bucket.backup.all.topics": "true"})
+    cluster = site.start()
     cluster.create("adopted")
     cluster.weir("apply", declare(cluster, topics=topics("kept", "adopted", "dropped")))
     written = {topic: cluster.write(topic, values(topic, 10)) for topic in ("kept", "adopted", "dropped")}

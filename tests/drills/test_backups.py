@@ -2,6 +2,7 @@
 
 import shutil
 import time
+from contextlib import closing
 
 import pytest
 from harness import PATIENCE_S, eventually
@@ -19,7 +20,7 @@ def files(bucket):
 
 def test_create_returns_with_all_records_in_the_bucket_and_a_restore_goes_back_to_any_backup(site):
     former = site.start(settings=SLOW)
-    for topic, settings in (("ledger", TIERED), ("table", COMPACTED), ("plain", {})):
+    for topic, settings in (("ledger", TIERED), ("table", COMPACTED), ("plain", {"backup.enable": "false"})):
         former.create(topic, settings)
     early = [former.write(topic, values("early", 50), key=b"key") for topic in ("ledger", "table")]
     first = former.json("backup", "create")
@@ -57,8 +58,33 @@ def test_a_clean_stop_makes_a_last_backup(site):
         restored.kill()
 
 
-def test_one_setting_covers_all_topics_and_a_topic_can_opt_out(site):
-    former = site.start(settings={"bucket.backup.all.topics": "true"})
+def test_one_setting_leaves_out_the_topics_that_are_neither_tiered_nor_compacted(site):
+    cluster = site.start(settings={"bucket.backup.all.topics": "false"})
+    for topic, settings in (("ledger", TIERED), ("table", COMPACTED), ("chosen", {"backup.enable": "true"}), ("plain", {})):
+        cluster.create(topic, settings)
+    assert cluster.json("backup", "create")["topics_without_copy"] == ["plain"]
+
+
+def test_a_head_does_not_grow_with_its_copies_and_they_are_restored_through_pages_and_merges(site):
+    cluster = site.start(settings={"bucket.sweep.interval.ms": 500, RETENTION: 0})
+    cluster.create("orders")
+    written, sizes = [], []
+    with closing(cluster.producer()) as producer:
+        for value in values("order", 60, size=3000):
+            producer.produce("orders", value)
+            assert producer.flush(PATIENCE_S) == 0
+            written.append(value)
+            cluster.weir("backup", "create")
+            sizes.append(cluster.json("backup", "list")["backups"][-1]["head_bytes"])
+    assert max(sizes[10:]) < min(sizes[10:]) + 200
+    eventually(lambda: len(site.bucket.holding(b"order-")) < 10)
+    cluster.weir("backup", "verify")
+    cluster.stop()
+    assert site.start("--restore").read("orders") == written
+
+
+def test_backups_have_every_topic_that_does_not_opt_out(site):
+    former = site.start()
     tiered = {"remote.storage.enable": "true"}
     withheld = {
         "plain-out": {"backup.enable": "false"},
@@ -153,22 +179,13 @@ def test_objects_stay_while_a_backup_needs_them_and_copies_of_a_deleted_topic_go
     cluster.start()
     cluster.weir("topic", "delete", "gone", "gone-tiered", "--yes")
     site.bucket.until_backups(40)
-    assert site.bucket.holds(b"of gone.", "backups/copies") and site.bucket.holds(b"of gone-tiered.")
-    assert "deletion" in [backup["kept_for"] for backup in cluster.json("backup", "list")["backups"]]
+    assert site.bucket.holds(b"of gone.") and site.bucket.holds(b"of gone-tiered.")
 
     cluster.weir("config", "set", "brokers", f"{RETENTION}=0")
     eventually(lambda: not site.bucket.holds(b"record of gone", "**"))
     eventually(lambda: len(cluster.json("backup", "list")["backups"]) <= 4)
     cluster.stop()
     assert site.start("--restore").read("idle") == [b"record of idle."]
-
-
-def test_the_last_backup_before_a_trim_is_marked(site):
-    cluster = site.start()
-    cluster.write(cluster.create("ledger", TIERED), values("record", 10))
-    site.bucket.until_backups()
-    cluster.weir("topic", "trim", "ledger", "--before", 5, "--yes")
-    eventually(lambda: "trim" in [backup["kept_for"] for backup in cluster.json("backup", "list")["backups"]])
 
 
 def test_the_commands_name_a_missing_bucket(site):
@@ -182,7 +199,7 @@ def test_the_backups_of_a_former_generation_keep_the_objects_of_a_topic_that_it_
     former = site.start(settings={RETENTION: 3_600_000})
     written = former.write(former.create("ledger", TIERED), values("record", 100))
     former.until_uploaded("ledger", off_disk=True)
-    site.bucket.until_backups()
+    former.weir("backup", "create")
     former.weir("topic", "delete", "ledger", "--yes")
     site.bucket.until_backups(20)
     without = former.json("backup", "create")
@@ -201,11 +218,11 @@ def test_the_backups_of_a_former_generation_keep_the_objects_of_a_topic_that_it_
     assert restored.read("ledger") == written
 
 
-def test_after_a_restore_an_earlier_trim_can_be_undone_and_no_topic_is_tiered_while_it_is_filled(site):
+def test_after_a_restore_an_earlier_backup_has_trimmed_records_and_no_topic_is_tiered_while_it_is_filled(site):
     former = site.start(settings=SLOW)
     former.write(former.create("copied", {"backup.enable": "true"}), [b"record"])
     written = former.write(former.create("ledger", TIERED), values("record", 100))
-    former.weir("backup", "create")
+    at = former.json("backup", "create")["time"]
     former.weir("topic", "trim", "ledger", "--before", 50, "--yes")
     former.stop()
 
@@ -213,8 +230,8 @@ def test_after_a_restore_an_earlier_trim_can_be_undone_and_no_topic_is_tiered_wh
     status, said = restored.attempt("topic", "alter", "copied", "--set", "remote.storage.enable=true")
     assert status != 0 and "still being filled" in said
     restored.weir("backup", "create")
-    restored.weir("topic", "restore", "ledger")
-    assert restored.read("ledger") == written
+    restored.weir("topic", "restore", "ledger", "--at", at, "--as", "before")
+    assert restored.read("before") == written
 
 
 def test_a_time_that_is_left_from_an_earlier_restore_undoes_no_later_write(site):
@@ -277,8 +294,8 @@ def test_verify_misses_the_newest_backup(site):
 
 
 def test_trimmed_and_compacted_records_leave_the_copies_of_quiet_topics(site):
-    cluster = site.start(settings={RETENTION: 0, "bucket.upload.interval.ms": 300})
-    cluster.write(cluster.create("trimmed", {"backup.enable": "true"}), [b"secret"])
+    cluster = site.start(settings={RETENTION: 0, "bucket.upload.interval.ms": 300, "bucket.sweep.interval.ms": 500})
+    cluster.write(cluster.create("trimmed"), [b"secret"])
     cluster.create("table", {**COMPACTED, "segment.ms": 100, "min.cleanable.dirty.ratio": 0.01})
     cluster.write("table", [b"secret"], key=b"person")
     for topic in ("trimmed", "table"):
@@ -288,17 +305,7 @@ def test_trimmed_and_compacted_records_leave_the_copies_of_quiet_topics(site):
     cluster.weir("topic", "trim", "trimmed", "--before", 1, "--yes")
     cluster.write("table", [None], key=b"person")
     eventually(lambda: cluster.write("table", [b"roll"], key=b"roll") and b"secret" not in cluster.read("table"))
-    eventually(lambda: not site.bucket.holds(b"secret", "backups/copies"))
-
-
-def test_the_last_backup_before_a_trim_is_marked_although_the_leader_is_killed(site):
-    cluster = site.start(settings=SLOW)
-    cluster.write(cluster.create("ledger", TIERED), values("record", 10))
-    cluster.stop()
-    cluster.start().weir("topic", "trim", "ledger", "--before", 5, "--yes")
-    cluster.kill()
-    cluster.start().weir("backup", "create")
-    assert "trim" in [backup["kept_for"] for backup in cluster.json("backup", "list")["backups"]]
+    eventually(lambda: not site.bucket.holds(b"secret"))
 
 
 def test_a_key_stays_deleted_in_the_backups_when_compaction_is_switched_off(site):

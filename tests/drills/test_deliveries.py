@@ -9,7 +9,7 @@ from procedures.backups import mark_time
 from procedures.disks import replace
 
 # The dead letters are in plain topics. A replaced node waits for the session of its predecessor.
-SETTINGS = {"bucket.backup.all.topics": "true", "broker.session.timeout.ms": 5000}
+SETTINGS = {"broker.session.timeout.ms": 5000}
 
 
 def begin(site, nodes=1):

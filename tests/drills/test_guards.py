@@ -272,3 +272,18 @@ def test_added_replicas_take_the_disk_with_room_and_new_partitions_spread(disks,
         cluster.write("clicks", [b"click"], partition)
     eventually(lambda: sum(len(list(disk.glob("clicks-*"))) for disk in disks) == 12)
     assert all(list(disk.glob("clicks-*")) for disk in disks)
+
+
+def test_a_restore_that_does_not_fit_the_disks_is_refused(disks, site):
+    tight = {"log.dirs": disks[0], "metadata.log.dir": "metadata"}
+    cluster = site.start(settings=tight)
+    cluster.write(cluster.create("big"), values("big", 40, size=500_000))
+    cluster.weir("backup", "create")
+    status, said = cluster.attempt("topic", "restore", "big", "--at", "0s", "--as", "second")
+    assert status == 1 and "do not fit the disks: broker 1 may need 20 MiB" in said
+    cluster.write("big", [b"later"])
+    cluster.stop()
+
+    tight = {"log.dirs": disks[0] / "restored", "metadata.log.dir": "metadata"}
+    assert "may need 20 MiB" in site.refusal("--restore", settings=tight)
+    assert len(site.start("--restore").read("big")) == 41

@@ -1,8 +1,10 @@
 """A missing or corrupt object costs only its own offsets, which are named until they are repaired or skipped."""
 
+import base64
 import json
 import time
 
+import pytest
 from harness import PATIENCE_S, eventually
 from rig import COMPACTED, IDEMPOTENT, TIERED, copy_folder, values
 
@@ -31,6 +33,11 @@ def lose(bucket, text, folder="data"):
     return contents
 
 
+def id_bytes(cluster, topic):
+    """Returns the topic's id as its manifests have it. Those of its backups' copies have another."""
+    return base64.urlsafe_b64decode(cluster.json("topic", "describe", topic)[0]["topic_id"] + "==")
+
+
 def consume(cluster, topic):
     """Returns the values as Weir's own consumer reads them."""
     return cluster.weir("consume", topic, "--from", "earliest", "--exit-at-end").encode().split()
@@ -42,7 +49,8 @@ def ranges(offsets):
 
 def test_a_lost_part_is_named_across_a_restart_and_only_its_offsets_are_skipped(site):
     cluster = site.start(settings={"bucket.sweep.interval.ms": 600_000})
-    cluster.create("orders", TIERED)
+    # A backup that comes before an upload would have the records too.
+    cluster.create("orders", {**TIERED, "backup.enable": "false"})
     written = upload(cluster, "orders", "first", "second", "third")
     site.bucket.until_backups()
     assert cluster.attempt("backup", "verify")[0] == 0
@@ -97,10 +105,11 @@ def test_a_restore_survives_lost_objects_and_names_each_loss(site):
     idle = upload(former, "idle", "idle")
     ledger = upload(former, "ledger", "early", "late")
     site.bucket.until_backups()
+    idle_id = id_bytes(former, "idle")
     former.kill()
-    site.bucket.objects("manifests")[0].unlink()
+    lose(site.bucket, idle_id, "manifests")
     late = lose(site.bucket, b"late-0")
-    lose(site.bucket, b"cached", "backups/copies")
+    lose(site.bucket, b"cached")
 
     cluster = site.start("--restore", "--take-over")
     assert "offsets 10 to 19 of ledger-0" in cluster.nodes[1].said()
@@ -181,7 +190,7 @@ def test_a_restore_takes_no_record_of_an_abandoned_history_for_a_lost_one(site):
     second.weir("topic", "alter", "orders", *(f"--set={lag}" for lag in lags))
     second.write("orders", values("newer", 10))
     second.stop()
-    lose(site.bucket, b"newer-", "backups/copies")
+    lose(site.bucket, b"newer-")
     third = site.start("--restore")
     third.until_health(False, "offsets 10 to 19 of orders-0")
     assert third.read("orders") == good
@@ -201,13 +210,10 @@ def test_objects_that_arrive_after_a_restore_are_used_and_show_no_transaction_th
     at = former.json("backup", "create")["time"]
     producer.produce("orders", b"half-2", partition=0)
     producer.commit_transaction(PATIENCE_S)
-    eventually(lambda: site.bucket.holds(b"half-2"))
+    former.until_uploaded("orders")
     former.stop()
     late = lose(site.bucket, b"half-1")
-    copies = {*holding(site.bucket, b"half-1", "backups/copies"), *holding(site.bucket, b"tail-0", "backups/copies")}
-    for path in copies:
-        late[path] = path.read_bytes()
-        path.unlink()
+    late |= lose(site.bucket, b"tail-0") if site.bucket.holds(b"tail-0") else {}
 
     restored = site.start("--restore", "--restore-at", at)
     restored.until_health(False, "offsets 0 to 9 of waiting-0")
@@ -226,7 +232,8 @@ def test_records_that_were_trimmed_before_a_topic_was_tiered_are_no_loss(site):
     cluster.stop()
     cluster.nodes[1].put_back(cluster.nodes[1].snapshot())
     (cluster.nodes[1].data / ".weir-boot-id").unlink()
-    cluster.start().until_health(True, "Deletions are on hold")
+    cluster.start().weir("backup", "reclaim", "--yes")
+    cluster.until_health(True, "Deletions are on hold")
     written = cluster.write(cluster.create("people", {"backup.enable": "true"}), values("person", 10))
     cluster.weir("backup", "create")
     cluster.weir("topic", "trim", "people", "--before", 5, "--yes")
@@ -258,7 +265,6 @@ def test_skip_lost_first_takes_what_a_follower_has_on_disk(site):
     cluster.settle()
     site.bucket.until_backups()
     assert b"first-0" not in cluster.nodes[follower % 3 + 1].segments("orders")
-    assert not site.bucket.holds(b"first-0", "backups/copies")
 
     # Each time, the leader is asked again before it may have learned of the follower's repair.
     for _ in range(15):
@@ -299,7 +305,6 @@ def test_a_rebuilt_manifest_has_no_part_of_an_abandoned_history(site):
     second.kill()
     lose(site.bucket, b"newer-0")
     lose_all(site.bucket, "manifests")
-    lose_all(site.bucket, "backups/copies")
 
     second.start().until_health(False, "offsets 10 to 19 of orders-0")
     assert ranges(second.json("topic", "skip-lost", "orders", "--yes")["skipped"]) == [("orders", 10, 19)]
@@ -317,7 +322,7 @@ def test_a_rebuilt_manifest_has_no_abort_that_a_restore_has_written(site):
     at = cluster.json("backup", "create")["time"]
     producer.produce("orders", b"paid-2", partition=0)
     producer.commit_transaction(PATIENCE_S)
-    eventually(lambda: site.bucket.holds(b"paid-2"))
+    cluster.until_uploaded("orders")
     written = [b"paid-1", b"paid-2", *upload(cluster, "orders", "later")]
     cluster.create("witness", TIERED)
     settled = max(sweep_numbers(site.bucket)) + 2
@@ -363,7 +368,8 @@ def test_records_that_left_with_tiering_stay_away_after_a_restart_during_a_hold(
     cluster.stop()
     cluster.nodes[1].put_back(cluster.nodes[1].snapshot())
     (cluster.nodes[1].data / ".weir-boot-id").unlink()
-    cluster.start().until_health(True, "Deletions are on hold")
+    cluster.start().weir("backup", "reclaim", "--yes")
+    cluster.until_health(True, "Deletions are on hold")
     off = ["remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=-2"]
     cluster.weir("topic", "alter", "people", *(f"--set={setting}" for setting in off))
     cluster.weir("topic", "alter", "people", "--set", "remote.storage.enable=true")
@@ -385,7 +391,7 @@ def test_the_copies_of_an_earlier_backup_bring_no_deleted_key_back(site):
     eventually(lambda: former.write("table", [b"roll"], key=b"roll") and not {b"secret", None} & {*former.read("table")})
     former.weir("backup", "create")
     former.kill()
-    newest = holding(site.bucket, b"kept-1.", "backups/copies")[-1]
+    newest = holding(site.bucket, b"kept-1.")[-1]
     newest.write_bytes(newest.read_bytes().replace(b"kept-1.", b"kept-X."))
 
     cluster = site.start("--restore", "--take-over")
@@ -420,7 +426,7 @@ def test_a_skipped_copy_aborts_only_the_transactions_that_ended_in_it(site):
         producer.commit_transaction(PATIENCE_S)
     until_end(10)
     former.kill()
-    lose(site.bucket, b"lost ", "backups/copies")
+    lose(site.bucket, b"lost ")
 
     cluster = site.start("--restore", "--take-over")
     cluster.until_health(False, "offsets 4 to 5 of orders-0")
@@ -470,3 +476,38 @@ def test_a_first_upload_that_the_metadata_have_forgotten_is_found_although_the_b
     cluster.configure({"bucket.url": site.bucket})
     cluster.start().weir("backup", "reclaim", "--yes")
     eventually(lambda: cluster.read("ledger") == written)
+
+
+@pytest.mark.parametrize("harm", ["part", "manifests", "corruption"])
+def test_a_damaged_copy_is_made_anew(site, harm):
+    cluster = site.start(settings={"scrub.interval.ms": 1000})
+    written = cluster.write(cluster.create("orders"), values("order", 10))
+    site.bucket.until_backups()
+    [path] = holding(site.bucket, b"order-5")
+    if harm == "part":
+        path.unlink()
+    elif harm == "manifests":
+        lose_all(site.bucket, "manifests")
+    else:
+        path.write_bytes(path.read_bytes().replace(b"order-5", b"order-X"))
+    eventually(lambda: "the next backup copies it again" in cluster.nodes[1].said())
+    site.bucket.until_backups()
+    cluster.weir("backup", "verify")
+    cluster.stop()
+    assert site.start("--restore").read("orders") == written
+
+
+def test_a_restore_takes_an_earlier_copy_if_the_newest_manifest_is_lost(site):
+    former = site.start(settings={"bucket.upload.interval.ms": 600_000})
+    former.create("orders")
+    written = []
+    for tag in ("early", "late"):
+        written += former.write("orders", values(tag, 10))
+        former.weir("backup", "create")
+    former.kill()
+    site.bucket.objects("manifests")[-1].unlink()
+
+    cluster = site.start("--restore", "--take-over")
+    cluster.until_health(False, "offsets 10 to 19 of orders-0")
+    cluster.weir("topic", "skip-lost", "orders", "--yes")
+    assert cluster.read("orders") == written[:10]

@@ -43,20 +43,37 @@ def test_a_clone_leaves_the_bucket_to_the_original(site):
     assert live.start().read("ledger") == written
 
 
-def test_a_clone_that_gets_the_bucket_first_deletes_nothing_of_the_original(site):
+def test_a_clone_leaves_the_bucket_to_a_stopped_original_until_it_reclaims(site):
     live = site.start()
     written = live.write(live.create("ledger", TIERED), values("record", 100))
     live.until_uploaded("ledger", off_disk=True)
     live.stop()
+    before = names(site.bucket)
     clone = site.cluster()
     clone.nodes[1].put_back(live.nodes[1].snapshot())
     clone.start().weir("topic", "delete", "ledger", "--yes")
-    clone.attempt("cluster", "resume-deletions", "--yes")
-    site.bucket.until_backups(20)
-    live.start().until_health(False, UNKNOWN)
-    clone.kill()
-    live.weir("backup", "reclaim", "--yes")
-    assert live.until_health(True) and live.read("ledger") == written
+    clone.weir("cluster", "resume-deletions")
+    clone.stop()
+    clone.start().until_health(False, "from a copy of a disk", "weir backup reclaim")
+    # That is longer than the time in which a running original makes a backup.
+    assert clone.attempt("backup", "create", "--retry-for", "6s")[0] != 0
+    assert names(site.bucket) == before
+    assert live.start().until_health(True) and live.read("ledger") == written
+
+    live.stop()
+    clone.weir("backup", "reclaim", "--yes")
+    clone.weir("backup", "create")
+    live.start().until_health(False, "has taken the bucket over")
+
+
+def test_a_copy_of_the_disk_and_of_the_bucket_goes_on_by_itself(site):
+    live = site.start()
+    written = live.write(live.create("ledger"), values("record", 10))
+    live.stop()
+    moved = site.cluster(settings={"bucket.url": shutil.copytree(site.bucket.path, site.folder / "moved")})
+    moved.nodes[1].put_back(live.nodes[1].snapshot())
+    moved.start().weir("backup", "create")
+    assert moved.read("ledger") == written
 
 
 def test_a_snapshot_changes_nothing_until_it_reclaims_and_the_later_backups_outlive_that(site):
@@ -86,7 +103,7 @@ def test_a_restore_spares_a_running_cluster_and_a_takeover_can_be_undone(site):
     live = site.start()
     written = live.write(live.create("ledger", TIERED), values("early", 100))
     live.write(live.create("idle", TIERED), values("idle", 10))
-    live.create("plain")
+    live.create("plain", {"backup.enable": "false"})
     site.bucket.until_backups()
     assert "still making backups" in site.refusal("--restore")
     assert len(site.bucket.objects("generations")) == 1

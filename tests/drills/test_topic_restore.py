@@ -1,4 +1,4 @@
-"""`weir topic restore` brings back deleted and trimmed topics in a running cluster."""
+"""`weir topic restore` brings topics back from backups, in a running cluster."""
 
 import gzip
 import re
@@ -113,7 +113,7 @@ def test_a_producer_of_the_former_topic_loses_no_record_and_its_open_transaction
     bucket.until_backups()
 
     for topic in topics:
-        assert "aborted" in " ".join(restore(cluster, topic, "--as", f"{topic}-copy")["notes"])
+        assert "aborted" in " ".join(restore(cluster, topic, "--at", "0s", "--as", f"{topic}-copy")["notes"])
         # Its sequence begins at 0 again, like that of the inherited batch.
         plain.produce(f"{topic}-copy", b"second", b"second")
         assert plain.flush(PATIENCE_S) == 0
@@ -121,62 +121,77 @@ def test_a_producer_of_the_former_topic_loses_no_record_and_its_open_transaction
     transactional.abort_transaction(PATIENCE_S)
 
 
-def test_a_trim_is_undone_in_place_and_later_records_stay(cluster, bucket):
-    cases = [(TIERED, 25), (TIERED, 30), (NOT_UPLOADED, 25), (NOT_UPLOADED, 30)]
-    topics = {cluster.create(unique("orders"), kind): before for kind, before in cases}
+def test_an_existing_topic_needs_a_time_and_comes_back_beside_itself(cluster):
+    topics = [cluster.create(unique("orders"), kind) for kind in (TIERED, NOT_UPLOADED, {})]
     written = values("order", 30)
     for start in (0, 10, 20):
         for topic in topics:
             cluster.write(topic, written[start : start + 10])
     for topic in topics:
         trim(cluster, topic, 3)
-    bucket.until_backups()
-    for topic, before in topics.items():
-        trim(cluster, topic, before)
-        cluster.write(topic, [b"later"])
-        # This read leaves the trimmed manifest in the leader's memory.
-        assert cluster.read(topic) == written[before:] + [b"later"]
-    bucket.until_backups()
-
-    for topic, before in topics.items():
-        report = restore(cluster, topic)
-        assert (report["change"], report["partitions"]) == ("in_place", [{"partition": 0, "start": 3, "end": before}])
-        # The earlier trim was meant.
-        assert restore(cluster, topic)["change"] == "none"
-        cluster.write(topic, [b"last"])
-        assert cluster.records(topic) == dict(list(enumerate([*written, b"later", b"last"]))[3:])
-        cluster.weir("topic", "alter", topic, "--set", "remote.copy.lag.ms=0", "--set", "local.retention.ms=1")
+    at = cluster.json("backup", "create")["time"]
     for topic in topics:
-        cluster.until_uploaded(topic, off_disk=True)
-        assert cluster.read(topic) == written[3:] + [b"later", b"last"]
+        trim(cluster, topic, 25)
+    cluster.weir("backup", "create")
+
+    for topic in topics:
+        assert "--as NEW" in refusal(cluster, topic, "--at", at)
+        assert "choose the backup with --at" in refusal(cluster, topic, "--as", f"{topic}-before")
+        assert restore(cluster, topic, "--at", at, "--as", f"{topic}-before")["partitions"] == [{"partition": 0, "start": 3, "end": 30}]
+        assert cluster.records(f"{topic}-before") == dict(list(enumerate(written))[3:])
     cluster.until_health(True)
 
 
-def test_a_retention_that_would_delete_the_records_again_is_named(cluster, bucket):
+def test_a_restored_topic_lacks_the_records_that_were_hidden_at_its_backup(site):
+    cluster = site.start(settings={"undo.retention.ms": None})
+    for kind in (TIERED, NOT_UPLOADED, {}):
+        topic = cluster.create(unique("orders"), kind)
+        written = cluster.write(topic, values("early", 10)) + cluster.write(topic, values("late", 10))
+        trim(cluster, topic, 13)
+        at = cluster.json("backup", "create")["time"]
+        assert restore(cluster, topic, "--at", at, "--as", f"{topic}-copy")["missing"] == []
+        assert cluster.read(f"{topic}-copy") == written[13:]
+
+
+def test_a_group_is_reset_to_its_offsets_in_a_backup(cluster):
+    topics = [cluster.create(unique("orders")) for _ in range(3)]
+    group = unique("billing")
+    for offset, topic in enumerate(topics, 1):
+        cluster.write(topic, values("order", 5))
+        commit(cluster, group, topic, offset)
+    at = cluster.json("backup", "create")["time"]
+    cluster.weir("group", "delete", group, "--yes")
+    delete(cluster, topics[2])
+    cluster.write(cluster.create(topics[2]), values("of another topic", 5))
+    cluster.weir("backup", "create")
+
+    assert "no offsets of that group" in cluster.attempt("group", "reset", group, "--from-backup", "0s")[1]
+    cluster.weir("group", "reset", group, "--from-backup", at, "--execute")
+    assert [committed(cluster, group, topic)[0] for topic in topics] == [1, 2, OFFSET_INVALID]
+
+
+def test_a_retention_that_would_delete_the_records_again_is_named(cluster):
     topic = unique("orders")
     written = cluster.create_aged(topic, TIERED, values("order", 20), 7200)
     cluster.until_uploaded(topic)
-    bucket.until_backups()
+    at = cluster.json("backup", "create")["time"]
     cluster.weir("topic", "alter", topic, "--set", "retention.ms=1h")
     eventually(lambda: cluster.partitions(topic)[0]["start_offset"] == 20)
     cluster.settle()
 
-    assert "raise retention.ms" in refusal(cluster, topic)
-    assert "-c retention.ms" in refusal(cluster, topic, "--as", f"{topic}-copy", "-c", "retention.ms=1h")
-    cluster.weir("topic", "alter", topic, "--set", "retention.ms=-1")
-    cluster.settle()
-    assert restore(cluster, topic)["change"] == "in_place"
-    assert cluster.read(topic) == written
+    copy = (topic, "--at", at, "--as", f"{topic}-copy")
+    assert "-c retention.ms" in refusal(cluster, *copy, "-c", "retention.ms=1h")
+    restore(cluster, *copy)
+    assert cluster.read(f"{topic}-copy") == written
 
 
 def test_a_time_chooses_the_backup_and_refusals_name_the_next_step(cluster, bucket):
     topic = cluster.create(unique("orders"), TIERED)
-    plain = cluster.create(unique("plain"))
+    plain = cluster.create(unique("plain"), {"backup.enable": "false"})
     first = cluster.write(topic, values("first", 5))
     cluster.write(plain, [b"plain"])
     bucket.until_backups()
     assert "--as NEW" in refusal(cluster, topic)
-    assert "An earlier one may" in refusal(cluster, topic, "--at", now())
     assert "is UTC" in cluster.attempt("topic", "restore", topic, "--at", "2999-01-01 00:00:00")[1]
     delete(cluster, topic, plain)
     cluster.create(topic, TIERED)
@@ -202,15 +217,14 @@ def test_a_time_chooses_the_backup_and_refusals_name_the_next_step(cluster, buck
 def test_restored_records_outlive_their_backup_a_second_restore_and_the_cluster(site):
     cluster = site.start(settings={"bucket.sweep.interval.ms": 1000})
     written = {}
-    for topic, kind in (("orders", TIERED), ("state", COMPACTED), ("trimmed", TIERED), ("witness", TIERED)):
+    for topic, kind in (("orders", TIERED), ("state", COMPACTED), ("plain", {}), ("witness", TIERED)):
         cluster.create(topic, kind)
-    for topic in ("orders", "state", "trimmed"):
+    for topic in ("orders", "state", "plain"):
         written[topic] = cluster.write(topic, [topic.encode()], key=b"key")
-    cluster.until_uploaded("trimmed")
+    cluster.until_uploaded("orders")
     for _ in range(2):
         site.bucket.until_backups()
-        delete(cluster, "orders", "state")
-        trim(cluster, "trimmed", "latest")
+        delete(cluster, *written)
         for topic in written:
             assert restore(cluster, topic)["change"] != "none"
 
@@ -297,7 +311,7 @@ def test_offsets_that_a_topic_has_kept_out_of_the_bucket_are_named(cluster, buck
 
 
 def test_a_restored_topic_keeps_the_defaults_that_it_had_inherited(site):
-    cluster = site.start(settings={"bucket.backup.all.topics": "true"})
+    cluster = site.start()
     cluster.write(cluster.create("events"), values("event", 5), key=b"key")
     site.bucket.until_backups()
     delete(cluster, "events")

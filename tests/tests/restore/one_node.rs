@@ -85,7 +85,7 @@ fn an_interrupted_restore_goes_on_and_brings_back_settings_users_and_records() {
     restored.node(0).options_mut().arguments = vec!["--restore".to_owned()];
     restored.start_all().unwrap();
     let found = ["tiered", "table", "plain"].map(|topic| records(&restored, topic));
-    assert_eq!(found, ["0=first,", "0=first,1=second,", "1=later,"], "the flag does nothing at a later start");
+    assert_eq!(found, ["0=first,", "0=first,1=second,", "0=first,1=later,"], "the flag does nothing at a later start");
     assert_eq!(objects(dir.path(), "generations").len(), 2);
 }
 
@@ -132,36 +132,28 @@ fn a_new_cluster_with_an_old_id_leaves_the_bucket_alone() {
 fn without_a_retention_only_a_few_backups_are_kept_and_an_idle_log_is_not_copied_again() {
     let dir = TempDir::new().unwrap();
     let mut cluster = backed_up(dir.path());
+    let before = objects(dir.path(), "data");
     for _ in 0..5 {
         wait_for_backup(&mut cluster);
     }
     cluster.node(0).kill().unwrap();
     assert!(objects(dir.path(), "backups/heads").len() <= 4);
-    assert_eq!(objects(dir.path(), "backups/copies").len(), 1);
-}
-
-#[test]
-fn a_copy_that_has_rotted_is_replaced_by_later_backups() {
-    let dir = TempDir::new().unwrap();
-    let mut former = backed_up(dir.path());
-    until("one copy is left", || objects(dir.path(), "backups/copies").len() == 1);
-    let copy = objects(dir.path(), "backups/copies").remove(0);
-    let mut bytes = fs::read(&copy).unwrap();
-    bytes[40] ^= 1;
-    fs::write(&copy, bytes).unwrap();
-    until("the copy goes", || !copy.exists());
-    former.node(0).kill().unwrap();
-    let restored = Cluster::of(nodes(dir.path(), "restored", ONE, "--restore")).unwrap();
-    assert_eq!(records(&restored, "table"), "0=first,");
+    let has_table = |object: &PathBuf| fs::read(object).unwrap().windows(5).any(|bytes| bytes == b"first");
+    assert!(objects(dir.path(), "data").iter().all(|object| before.contains(object) || !has_table(object)));
 }
 
 #[test]
 fn no_backup_stays_in_the_clear_once_the_node_has_a_key() {
     let dir = TempDir::new().unwrap();
     let mut cluster = backed_up(dir.path());
+    weir(&cluster, "topic delete tiered --purge --yes");
     cluster.node(0).stop().unwrap();
-    let plain = [objects(dir.path(), "backups/copies"), objects(dir.path(), "backups/heads")].concat();
-    cluster.node(0).options_mut().arguments.extend(["-o".to_owned(), format!("encryption.key={}=", "A".repeat(43))]);
+    let plain = [objects(dir.path(), "data"), objects(dir.path(), "backups/heads")].concat();
+    cluster.node(0).options_mut().arguments.extend([
+        format!("-oencryption.key={}=", "A".repeat(43)),
+        "-obucket.sweep.interval.ms=500".to_owned(),
+        "-obucket.rewrite.max.bytes.per.second=0".to_owned(),
+    ]);
     cluster.start_all().unwrap();
     until("the plain objects go", || plain.iter().all(|object| !object.exists()));
 }

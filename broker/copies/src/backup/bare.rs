@@ -97,7 +97,10 @@ pub(super) fn open_at(copies: &[BareCopy], end: Offset) -> Option<Vec<Uncommitte
 
 /// The aborted transactions that the copies of a tail do not list, because they were made while the log was compacted. Reads
 /// the copies up to the first one that lists any.
-pub(super) async fn unlisted_aborts(objects: &Objects<'_>, copies: &[BareCopy]) -> Result<Vec<Uncommitted>, BucketError> {
+pub(super) async fn unlisted_aborts(
+    objects: &Objects<'_>,
+    copies: &[BareCopy],
+) -> Result<Vec<Uncommitted>, BucketError> {
     let mut aborted = Vec::new();
     let mut open = Vec::new();
     for copy in copies.iter().take_while(|copy| copy.transactions.iter().all(Uncommitted::is_open)) {

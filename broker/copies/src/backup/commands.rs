@@ -24,7 +24,7 @@ impl Backups {
                 generation: generation::ordinal(head.generation),
                 head_bytes: listed.binary_search_by(|it| it.name.cmp(&path)).map_or(0, |at| listed[at].size),
                 is_requested: notes.as_ref().is_some_and(|notes| notes.requested.contains(head)),
-}
+            }
         });
         let problem = match self.tiering.store.standing() {
             Standing::Own | Standing::Proved => self.trouble().map(|trouble| trouble.what),

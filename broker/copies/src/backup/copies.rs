@@ -283,13 +283,15 @@ impl Terms {
         // Two logs with the same epoch at an offset agree up to it, whichever broker made the copy. But the source of a link
         // may use an epoch twice, and a resync then replaces the records here.
         let is_same_log = epoch_at(noted, end.offset + -1) == end.epoch
-            && (end.epoch >= log.config().first_own_epoch || noted.partition.batch_crc(end.offset + -1) == copy.last_crc);
+            && (end.epoch >= log.config().first_own_epoch
+                || noted.partition.batch_crc(end.offset + -1) == copy.last_crc);
         if !is_same_log || log.compacted_to() <= noted.start {
             return is_same_log;
         }
         let log_bytes = bytes_between(log, noted.start, end.offset);
-        let is_erased =
-            self.is_erasure_due(noted, copy) && log_bytes < copy.pointer.size_bytes() && log.size_bytes() <= MAX_ERASED_BYTES;
+        let is_erased = self.is_erasure_due(noted, copy)
+            && log_bytes < copy.pointer.size_bytes()
+            && log.size_bytes() <= MAX_ERASED_BYTES;
         !is_erased && copy.pointer.size_bytes() <= 2 * log.bytes_from(noted.start).unwrap_or(0) + SLACK_BYTES
     }
 
@@ -336,7 +338,11 @@ fn bytes_between(log: &Log, start: Offset, end: Offset) -> u64 {
 }
 
 /// Reads the manifest of a copy that the log has passed. A copy whose manifest is lost counts for nothing.
-async fn with_draft(tiering: &Tiering, noted: Noted, copy: Option<LogCopy>) -> Result<(Noted, Option<Draft>), BucketError> {
+async fn with_draft(
+    tiering: &Tiering,
+    noted: Noted,
+    copy: Option<LogCopy>,
+) -> Result<(Noted, Option<Draft>), BucketError> {
     let Some(copy) = copy else { return Ok((noted, None)) };
     let end = copy.pointer.end;
     let manifest = match end.manifest.filter(|_| noted.start < end.offset && end.offset < noted.end.offset) {

@@ -7,9 +7,9 @@
 //! | any other | all records; with `bucket.backup.all.topics=false`, only if it has `backup.enable=true` | none |
 
 use weir_broker::cluster::administration::Administration;
-use weir_config::in_metadata::{is_repartition, layers, topic_config};
 use weir_config::broker_keys::broker_key;
 use weir_config::effective::ConfigSource;
+use weir_config::in_metadata::{is_repartition, layers, topic_config};
 use weir_controller::image::{MetadataImage, ResourceConfigs};
 use weir_controller::record::ConfigResourceType;
 use weir_coordinator::{TRANSACTION_STATE, is_internal};
@@ -58,8 +58,8 @@ impl<'a> Coverage<'a> {
     pub(super) fn topics_without_copy(self, node: &Administration) -> Vec<String> {
         let lacks_copy = |topic: &str| match self.kind_at(node, topic) {
             Kind::Tiered => withholds_tail(self.image, topic),
-Kind::Whole => false,
-Kind::Unsaved => true,
+            Kind::Whole => false,
+            Kind::Unsaved => true,
         };
         let names = self.image.topics().map(|topic| &*topic.name).filter(|name| !is_internal(name) && lacks_copy(name));
         let mut names: Vec<_> = names.map(str::to_owned).collect();
@@ -110,7 +110,8 @@ pub fn without_bucket(node: &Administration) -> Option<Trouble> {
     // The settings of a link's copy are those of its source.
     let is_own = |topic: &str| image.topic_by_name(topic).is_some() && image.topic_link(topic).is_none();
     let mut configured = image.configured(ConfigResourceType::Topic);
-    let is_asked_for = all_topics_as_set(node, &image) == Some(true) || configured.any(|(topic, configs)| flag_in(configs, "backup.enable") == Some(true) && is_own(topic));
+    let is_asked_for = all_topics_as_set(node, &image) == Some(true)
+        || configured.any(|(topic, configs)| flag_in(configs, "backup.enable") == Some(true) && is_own(topic));
     let (severity, cause) = match (is_asked_for, image.bucket().state().generation) {
         (true, _) => (Severity::Problem, "bucket.backup.all.topics or a topic's backup.enable requires backups"),
         (false, 0) => return None,

@@ -49,7 +49,7 @@ pub(super) async fn run(backups: Arc<Backups>) {
         if was_driver && !is_driver {
             driver = Driver::default();
             backups.tiering.set_copies(Pointers::new());
-tidy::report(&backups, &[]);
+            tidy::report(&backups, &[]);
         }
         if Instant::now() >= due || (is_driver && !was_driver) {
             began = Instant::now();
@@ -68,7 +68,7 @@ tidy::report(&backups, &[]);
                         tracing::warn!("{}", trouble.what);
                     }
                     // An attempt that has copied for long is continued at once.
-began + backoff.next_pause()
+                    began + backoff.next_pause()
                 }
             };
         }
@@ -103,12 +103,12 @@ impl Driver {
         let attempt = Attempt::new(backups, &before);
         let outcome = self.back_up(&attempt, &before).await;
         attempt.end(outcome.clone().map(|name| name.cut_ms)).await;
-let name = outcome?;
-// A restore that begins after this check finds the new head, and needs nothing that goes below.
+        let name = outcome?;
+        // A restore that begins after this check finds the new head, and needs nothing that goes below.
         let Look { heads, .. } = backups.check_ownership(true).await?;
         backups.wanted.lock().fulfil(name.cut_ms);
         backups.attempted.send_replace(Some(Ok(name.cut_ms)));
-        
+
         if heads.last() != Some(&name) {
             return Ok(());
         }
@@ -131,7 +131,7 @@ let name = outcome?;
         cut::check_leaders(before, |topic| attempt.kind(before, topic))?;
         let number = next_number(&heads, &lineage.backups);
         let newest = heads.last().copied();
-        
+
         attempt.all(|| Step::Upload).await?;
         let held = backups.tiering.hold_copies().await;
         self.catch_up(backups, generation, newest).await.map_err(|error| error.to_string())?;
@@ -194,7 +194,12 @@ let name = outcome?;
     }
 
     /// Finds the copies that a backup of `generation` continues: those of the `newest` head, or of this driver's attempts since.
-    async fn catch_up(&mut self, backups: &Backups, generation: u64, newest: Option<HeadName>) -> Result<(), BucketError> {
+    async fn catch_up(
+        &mut self,
+        backups: &Backups,
+        generation: u64,
+        newest: Option<HeadName>,
+    ) -> Result<(), BucketError> {
         self.reusable.on_rewritten(&backups.tiering.copies());
         if let Some(newest) = newest.filter(|newest| self.last != Some(*newest)) {
             let head = match backups.read_head(newest).await {
@@ -249,4 +254,3 @@ let name = outcome?;
         failed.map_or(Ok(all), Err)
     }
 }
-

@@ -22,7 +22,6 @@ use weir_bucket::layout::LayoutError;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{BackupId, BucketPointer, DecodeError, EncodeError, MetadataRecord};
 
-
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::ids::{Offset, PartitionIndex, ProducerEpoch, ProducerId, TopicId};
 
@@ -347,10 +346,10 @@ pub(super) mod tests {
     use proptest::prelude::*;
     use weir_controller::record::{PartitionRecord, TopicRecord};
     use weir_protocol::bucket::{Extent, ObjectId};
- use weir_protocol::ids::{BrokerId, LeaderEpoch};
+    use weir_protocol::ids::{BrokerId, LeaderEpoch};
 
- use super::*;
- use crate::backup::lost::output::covering;
+    use super::*;
+    use crate::backup::lost::output::covering;
 
     /// Adds a topic of one partition. Its id is the length of its name.
     pub(in super::super) fn add_topic(image: &mut MetadataImage, name: &str, leader: i32, epoch: i32) -> PartitionKey {
@@ -368,8 +367,12 @@ pub(super) mod tests {
     }
 
     const AT: Extent = Extent { object: ObjectId { sweep: 2, random: 3 }, position: 4, length: 5 };
-    const OPEN: Uncommitted =
-        Uncommitted { producer_id: ProducerId(7), producer_epoch: ProducerEpoch(8), first_offset: Offset(9), marker: Offset::NONE };
+    const OPEN: Uncommitted = Uncommitted {
+        producer_id: ProducerId(7),
+        producer_epoch: ProducerEpoch(8),
+        first_offset: Offset(9),
+        marker: Offset::NONE,
+    };
 
     /// The topic id, the partition, the start, the end, and no pointer.
     const PARTITION: &str = "02 00000000000000000000000000000001 00000000 0000000000000001 000000000000000a 00";

@@ -7,7 +7,6 @@
 use weir_broker::durability::tiering::KEPT_BACKUPS;
 use weir_controller::image::DeletionHold;
 
-
 use super::head::HeadName;
 
 /// No backup is thinned before it has this fraction of the retention as its age: a quarter of an hour by default.
@@ -153,5 +152,4 @@ mod tests {
         let during = run(before.clone(), 2 * DAY..4 * DAY, History { hold, ..NONE });
         assert!(during.starts_with(&before) && during.len() < 2 * before.len() + 50, "{}", during.len());
     }
-
-    }
+}

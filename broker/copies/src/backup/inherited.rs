@@ -14,7 +14,7 @@ use weir_controller::record::ConfigRecord;
 use weir_protocol::ids::BrokerId;
 
 /// Keys of brokers that belong to no topic key, and decide what is kept.
-const OWN_KEYS: [&str; 2] = [ "bucket.backup.retention.ms", "offsets.retention.minutes"];
+const OWN_KEYS: [&str; 2] = ["bucket.backup.retention.ms", "offsets.retention.minutes"];
 
 /// The restored cluster may have fewer brokers, and takes this from its own files.
 const LEFT_BEHIND: &str = "min.insync.replicas";

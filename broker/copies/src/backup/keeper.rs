@@ -45,7 +45,7 @@ struct Named {
 impl Named {
     fn of(head: &Head) -> Self {
         let has_bare_copies = head.partitions.iter().any(|saved| !saved.bare.is_empty());
-let restores = head.image.bucket().origins().map(|(topic_id, origin)| (topic_id, origin.after_number));
+        let restores = head.image.bucket().origins().map(|(topic_id, origin)| (topic_id, origin.after_number));
         Self { has_bare_copies, restores: restores.collect() }
     }
 }
@@ -56,7 +56,7 @@ pub(super) struct Written<'a> {
     /// All listed heads, with the new one as the last.
     pub(super) heads: &'a [HeadName],
     pub(super) requested: &'a [HeadName],
-/// The present metadata.
+    /// The present metadata.
     pub(super) image: &'a MetadataImage,
     pub(super) retention_ms: i64,
     pub(super) hold: Option<DeletionHold>,
@@ -79,7 +79,9 @@ pub(super) enum Effect {
     /// Lets the sweep delete the settled objects that none of these pointers reaches.
     Sweep(Vec<BucketImage>),
     /// Deletes the objects of bare copies that the attempts before this number have written.
-DeleteBare { before: u32 },
+    DeleteBare {
+        before: u32,
+    },
 }
 
 /// The work after one backup.
@@ -97,8 +99,8 @@ enum Stage {
     RereadLost,
     ChooseJudges,
     Sweep,
- DeleteBare,
- End,
+    DeleteBare,
+    End,
 }
 
 impl Keeper {
@@ -162,7 +164,7 @@ impl Tidying<'_> {
                 debug_assert!(hold.is_none(), "a hold stops the sweep");
                 debug_assert_eq!(keeper.pointers.keys().next(), keeper.named.keys().next(), "the oldest backup judges");
                 self.next = Some(Stage::DeleteBare);
- vec![Effect::Sweep(keeper.pointers.values().cloned().collect())]
+                vec![Effect::Sweep(keeper.pointers.values().cloned().collect())]
             }
             Stage::DeleteBare if keeper.named.values().flatten().any(|named| named.has_bare_copies) => {
                 keeper.is_without_bare = false;
@@ -273,8 +275,10 @@ mod tests {
     #[test]
     fn the_sweep_judges_by_the_oldest_backup_of_each_generation_and_by_those_after_a_restored_topic() {
         let head = |generation, number, restore: Option<u32>| {
-            let named =
-                Named { has_bare_copies: false, restores: Vec::from_iter(restore.map(|after| (TopicId::nil(), after))) };
+            let named = Named {
+                has_bare_copies: false,
+                restores: Vec::from_iter(restore.map(|after| (TopicId::nil(), after))),
+            };
             (HeadName { generation, number, cut_ms: 0 }, (number != 1).then_some(named))
         };
         let restores = [None, None, None, Some(3), Some(3), Some(3), Some(6), None, None];
@@ -282,5 +286,4 @@ mod tests {
         let kept = first.chain([head(2, 10, None), head(2, 11, None)]).collect();
         assert_eq!(judges(&kept).iter().map(|head| head.number).collect::<Vec<_>>(), [2, 4, 5, 7, 8, 10]);
     }
-
-    }
+}

@@ -97,10 +97,10 @@ use head::{Head, HeadName};
 use weir_broker::cluster::administration::Administration;
 
 use weir_broker::coordinators::transactions::Transactions;
+use weir_broker::durability::tiering::{Standing, Tiering, is_lost};
 use weir_bucket::BucketConfig;
 use weir_config::bucket::BucketSettings;
 use weir_storage::manager::LogManager;
-use weir_broker::durability::tiering::{Standing, Tiering, is_lost};
 
 pub use coverage::without_bucket;
 pub use generation::is_taken_over;
@@ -171,9 +171,9 @@ impl Backups {
             wake: Notify::new(),
             wanted: Mutex::default(),
             attempted: watch::Sender::new(None),
-logs,
-directory,
-});
+            logs,
+            directory,
+        });
         let watched = Arc::downgrade(&backups);
         backups.node.troubles.watch_all(move || watched.upgrade().map(|it| it.troubles()).unwrap_or_default());
         runtime.spawn(participant::run(backups.clone(), queue));

@@ -105,10 +105,17 @@ async fn take_step<'a>(backups: &'a Backups, slot: &mut Option<Attempt<'a>>, cal
 
 /// Each kind of copy gets objects of its own, because their parts die at different times: tails with the next upload, and
 /// compacted logs when they are copied anew.
-async fn copy(backups: &Backups, cut_ms: i64, continued: Continued, mut noted: Vec<Noted>, uploads: Paused<'_>) -> Answer {
+async fn copy(
+    backups: &Backups,
+    cut_ms: i64,
+    continued: Continued,
+    mut noted: Vec<Noted>,
+    uploads: Paused<'_>,
+) -> Answer {
     let tiering = &backups.tiering;
     let erasure_ms = backups.retention_ms().max(MIN_ERASURE_INTERVALS * backups.interval.as_millis() as i64);
-    let mut copier = Copier::new(Terms { sweep: continued.sweep, cut_ms, encrypts: tiering.store.encrypts(), erasure_ms });
+    let mut copier =
+        Copier::new(Terms { sweep: continued.sweep, cut_ms, encrypts: tiering.store.encrypts(), erasure_ms });
     let mut earlier = AHashMap::from_iter(continued.copies);
     noted.retain(|it| it.end.kind != Kind::Unsaved);
     let tails = noted.extract_if(.., |it| it.end.kind == Kind::Tiered).collect();
@@ -129,7 +136,7 @@ async fn note_ends(backups: &Backups, of_offsets: bool, all_topics: bool) -> Res
         let kind = coverage.kind(&topic.name, topic.config.load().log.cleanup.compact);
         let is_withheld = kind == Kind::Tiered && withholds_tail(&image, &topic.name);
         let mut noted = note_end(partition, kind)?;
-        
+
         if is_withheld && noted.partition.is_copy() {
             // After a restore, its link fetches the rest again.
             noted.end.offset = noted.start;

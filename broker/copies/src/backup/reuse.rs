@@ -36,7 +36,8 @@ impl Reusable {
 
     /// The pointers of the copies. A partition without a copy has an empty one, which tells the sweep that it still exists.
     pub(super) fn pointers(&self) -> Pointers {
-        let pointer = |it: &Saved| it.copied.as_ref().map_or_else(|| covering(it.end, it.end, None), |copy| copy.pointer);
+        let pointer =
+            |it: &Saved| it.copied.as_ref().map_or_else(|| covering(it.end, it.end, None), |copy| copy.pointer);
         self.saved.iter().map(|(key, saved)| (copy_key(*key), pointer(saved))).collect()
     }
 

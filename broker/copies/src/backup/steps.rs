@@ -118,7 +118,7 @@ pub(super) struct End {
     pub(super) leader_epoch: LeaderEpoch,
     pub(super) offset: Offset,
     pub(super) kind: Kind,
-    }
+}
 
 /// The part of a partition that a backup copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

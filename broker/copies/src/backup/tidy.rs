@@ -35,6 +35,7 @@ pub(super) async fn run(backups: &Backups, mut tidying: Tidying<'_>, before: &Bu
                     let garbage = objects.into_iter().filter(|object| object.sweep < before);
                     delete(backups, garbage.map(|it| store.name(Folder::Copies, it)).collect()).await?;
                 }
+            }
         }
     }
     Ok(())

@@ -91,7 +91,7 @@ pub struct ScrubParts {
     pub logs: Arc<LogManager>,
     pub peers: Arc<Peers>,
     pub tiering: Option<Arc<Tiering>>,
- pub losses: Option<Arc<Losses>>,
+    pub losses: Option<Arc<Losses>>,
     pub figures: Arc<Figures>,
 }
 
@@ -104,7 +104,6 @@ pub struct Figures {
     pub damaged_segments: AtomicU64,
     pub bucket_bytes: AtomicU64,
     pub bucket_rounds: AtomicU64,
-    
 }
 
 /// `scrub.*`. Rates are in bytes per second, and 0 stands for off.
@@ -158,7 +157,8 @@ impl Scrub {
             }
         }));
         scrub.node.controller.runtime().spawn(disks::run(scrub.clone()));
-        if let Some((tiering, losses)) = scrub.tiering.as_ref().zip(losses) { tiering.runtime().spawn(objects::run(scrub.clone(), losses));
+        if let Some((tiering, losses)) = scrub.tiering.as_ref().zip(losses) {
+            tiering.runtime().spawn(objects::run(scrub.clone(), losses));
         }
         Running(scrub)
     }

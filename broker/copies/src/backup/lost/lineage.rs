@@ -84,7 +84,7 @@ impl Lineage {
         let leader_epoch = image.partition(saved.topic_id, saved.partition).map(|it| it.leader_epoch);
         let resync = origin.resynced.get(&saved.partition).filter(|it| leader_epoch <= Some(it.leader_epoch));
         let mut has_copy = true;
-let starts = drill.map(|tail| tail.start_of(saved.partition)).into_iter().chain(resync.map(|it| it.from));
+        let starts = drill.map(|tail| tail.start_of(saved.partition)).into_iter().chain(resync.map(|it| it.from));
         if let Some(end) = starts.min() {
             saved.end = saved.end.min(end);
             has_copy = saved.copy().is_none_or(|copy| copy.pointer.end.offset <= end);
@@ -95,7 +95,10 @@ let starts = drill.map(|tail| tail.start_of(saved.partition)).into_iter().chain(
         let then = image.links().of_topic(saved.topic_id);
         let is_after_promotion =
             then.is_some_and(|it| it.is_promoted() && it.first_own_epoch == origin.first_own_epoch);
-        if !has_copy || (!is_after_promotion && !image.has_backup_history()) { saved.copied = None; saved.bare.clear(); }
+        if !has_copy || (!is_after_promotion && !image.has_backup_history()) {
+            saved.copied = None;
+            saved.bare.clear();
+        }
         saved
     }
 

@@ -62,8 +62,8 @@ pub struct Losses {
     tiering: Arc<Tiering>,
     known: Mutex<BTreeMap<PartitionKey, Vec<Loss>>>,
     /// The copies that cannot be read whole, by the keys of their logs.
-damaged_copies: Mutex<BTreeSet<PartitionKey>>,
-jobs: Mutex<jobs::Jobs>,
+    damaged_copies: Mutex<BTreeSet<PartitionKey>>,
+    jobs: Mutex<jobs::Jobs>,
 }
 
 /// The reason why a repair has not ended.
@@ -83,7 +83,14 @@ impl Losses {
         tiering: Arc<Tiering>,
         interval: Duration,
     ) -> Arc<Self> {
-        let losses = Arc::new(Self { node, partitions, tiering, known: Mutex::default(), damaged_copies: Mutex::default(), jobs: Mutex::default() });
+        let losses = Arc::new(Self {
+            node,
+            partitions,
+            tiering,
+            known: Mutex::default(),
+            damaged_copies: Mutex::default(),
+            jobs: Mutex::default(),
+        });
         let watched = Arc::downgrade(&losses);
         losses.node.troubles.watch(move || watched.upgrade()?.trouble());
         losses.tiering.runtime().spawn(watch::run(losses.clone(), interval));

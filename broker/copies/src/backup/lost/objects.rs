@@ -89,14 +89,16 @@ impl<'a> Objects<'a> {
             Access::Bucket(bucket) => bucket.get_range(&name, at.range()).await,
             Access::Stores(tiering) => tiering.reads().get_range(&name, at.range()).await,
             Access::Cache(tiering) => tiering.cached(folder, at).await,
-}).await
+        })
+        .await
     }
 
     async fn get_whole(&self, name: &str) -> Result<Bytes, BucketError> {
         self.counted(match self.access {
             Access::Bucket(bucket) => bucket.get(name).await,
             Access::Stores(tiering) | Access::Cache(tiering) => tiering.reads().get(name).await,
-}).await
+        })
+        .await
     }
 
     async fn counted(&self, outcome: Result<Bytes, BucketError>) -> Result<Bytes, BucketError> {

@@ -3,9 +3,9 @@
 use weir_broker::partition::Partition;
 use weir_bucket::BucketError;
 use weir_private::lost::Offsets;
-use weir_protocol::ordered::Ordered;
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_protocol::ordered::Ordered;
 
 use super::Losses;
 use super::loss::{Cause, Loss, in_words, named};

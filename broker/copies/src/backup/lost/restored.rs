@@ -156,7 +156,8 @@ impl Losses {
                 && let still_open = open_at(sources, key, loss.offsets.end).await?
                 && let Some(batches) = in_place_of(objects, &pieces[..next], &loss.offsets, &still_open).await?
             {
-                let part = Part::new(loss.offsets.start, batches.freeze(), Vec::new(), now_ms()).expect("whole batches");
+                let part =
+                    Part::new(loss.offsets.start, batches.freeze(), Vec::new(), now_ms()).expect("whole batches");
                 pieces[next] = Piece::Sound(output.add(key, part).await?);
                 // The next loss reads it.
                 output.flush().await?;
@@ -167,8 +168,8 @@ impl Losses {
         if !recovered.is_empty() || !skipped.is_empty() {
             let entries = pieces.iter().map(Piece::to_entry).collect();
             let mut manifest = Manifest { entries, ..Manifest::new(key.0, key.1) };
-output.add_pages(&mut manifest);
- let at = output.finish(vec![manifest.encode()]).await?[0];
+            output.add_pages(&mut manifest);
+            let at = output.finish(vec![manifest.encode()]).await?[0];
             let after = covering(pointer.start.offset, pointer.end.offset, Some(at));
             self.replace_pointer(partition, Some(pointer), after).await?;
         }
@@ -200,8 +201,8 @@ async fn in_place_of(
     let mut epoch = LeaderEpoch(0);
     for piece in before {
         let Piece::Sound(part) = piece else { continue };
- let bytes = objects.batches(part).await?;
- if let Ok(scanned) = scan(part.start, open.iter().copied(), &bytes) {
+        let bytes = objects.batches(part).await?;
+        if let Ok(scanned) = scan(part.start, open.iter().copied(), &bytes) {
             epoch = epoch.max(scanned.last_epoch);
             open = scanned.transactions.into_iter().filter(Uncommitted::is_open).collect();
         }

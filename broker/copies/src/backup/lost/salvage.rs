@@ -16,12 +16,12 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::records::batches;
 use weir_storage::log::Log;
 
+use super::copy::{aborted_in_tail, overlapping, parts_of_copy};
 use super::loss::{Cause, Loss, Piece};
 use super::objects::unless_lost;
 use super::output::Output;
 use super::sources::Sources;
 use super::survey::{Survey, manifest_of};
-use super::copy::{aborted_in_tail, overlapping, parts_of_copy};
 use crate::backup::head::Saved;
 
 /// Metadata that have gone back in time may lack this many leader epochs. A restore skips many more.
@@ -56,7 +56,7 @@ struct Offer {
     entry: Entry,
     /// The end of the records that it may give.
     end: Offset,
-    }
+}
 
 #[derive(Clone, Copy)]
 enum SearchPlace {
@@ -142,8 +142,13 @@ impl Salvage<'_, '_> {
                     let manifest = manifest_of(objects, self.key, &pointer).await?;
                     let max_level = if self.may_name(&loss) { 0 } else { u8::MAX };
                     let within = within.start.max(pointer.start.offset)..within.end;
-                    let survey =
-                        Survey { probes_after: within.start, within, max_level, expands: true, ..Survey::of(objects, &pointer) };
+                    let survey = Survey {
+                        probes_after: within.start,
+                        within,
+                        max_level,
+                        expands: true,
+                        ..Survey::of(objects, &pointer)
+                    };
                     for piece in survey.run(&pointer, manifest).await?.pieces {
                         if let Piece::Sound(entry) = piece {
                             offers.push(Offer { entry, end: entry.end });
@@ -184,7 +189,12 @@ impl Salvage<'_, '_> {
     }
 
     /// `tail` has the aborted transactions if the offers are parts of a backup's copy.
-async fn place(&mut self, loss: Loss, offers: Vec<Offer>, tail: Option<&[Aborted]>) -> Result<Vec<Piece>, BucketError> {
+    async fn place(
+        &mut self,
+        loss: Loss,
+        offers: Vec<Offer>,
+        tail: Option<&[Aborted]>,
+    ) -> Result<Vec<Piece>, BucketError> {
         let entries: Vec<_> = offers.iter().map(|offer| Entry { end: offer.end, ..offer.entry }).collect();
         let mut pieces = Vec::new();
         let mut from = loss.offsets.start;
@@ -223,8 +233,8 @@ async fn place(&mut self, loss: Loss, offers: Vec<Offer>, tail: Option<&[Aborted
     ) -> Result<Option<Entry>, BucketError> {
         let objects = self.sources.objects;
         let read = match tail {
-Some(aborted) => objects.batches(&entry).await.map(|bytes| (bytes, overlapping(aborted, &offsets))),
-None => objects.part(&entry).await.map(|part| (part.batches().clone(), part.aborted().to_vec())),
+            Some(aborted) => objects.batches(&entry).await.map(|bytes| (bytes, overlapping(aborted, &offsets))),
+            None => objects.part(&entry).await.map(|part| (part.batches().clone(), part.aborted().to_vec())),
         };
         let Ok((bytes, mut aborted)) = unless_lost(read)? else { return Ok(None) };
         let is_closed = |own: &Aborted| {

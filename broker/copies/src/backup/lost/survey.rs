@@ -63,7 +63,15 @@ impl<'a> Survey<'a> {
     /// A survey of what `pointer` covers that opens no page and probes no object.
     pub(crate) fn of(objects: &'a Objects<'a>, pointer: &BucketPointer) -> Self {
         let within = pointer.start.offset..pointer.end.offset;
-        Self { objects, probes_after: within.end, within, max_level: 0, reads: &[], expands: false, max_pieces: usize::MAX }
+        Self {
+            objects,
+            probes_after: within.end,
+            within,
+            max_level: 0,
+            reads: &[],
+            expands: false,
+            max_pieces: usize::MAX,
+        }
     }
 
     /// The same, but it replaces every page by its parts.

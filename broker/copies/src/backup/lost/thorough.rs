@@ -43,7 +43,8 @@ impl<'a> Thorough<'a> {
         let objects = &self.objects;
         let within = from.max(pointer.start.offset)..pointer.end.offset;
         let survey = Survey { within, max_pieces: PARTS_OF_A_STEP, ..Survey::of(objects, &pointer) };
-        let surveyed = async { survey.of_parts().probing().run(&pointer, manifest_of(objects, key, &pointer).await?).await };
+        let surveyed =
+            async { survey.of_parts().probing().run(&pointer, manifest_of(objects, key, &pointer).await?).await };
         let pieces = match surveyed.await {
             // The readers report an object of a newer release.
             Err(BucketError::Newer { .. }) => Vec::new(),

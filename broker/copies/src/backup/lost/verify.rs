@@ -7,11 +7,11 @@ use weir_controller::image::MetadataImage;
 use weir_private::lost::Answer;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
+use super::copy::survey_copy;
 use super::lineage::Lineage;
 use super::loss::{Piece, losses, named, without};
 use super::objects::Objects;
 use super::output::Output;
-use super::copy::survey_copy;
 use super::restored::salvage_copy;
 use super::salvage::{Salvage, lost_in_tail};
 use super::sources::Sources;

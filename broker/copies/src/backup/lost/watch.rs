@@ -113,11 +113,11 @@ impl Watch {
             self.compare(&logs).await?;
         }
         self.examine(&led).await;
-self.examine_copies().await
-}
+        self.examine_copies().await
+    }
 
     fn forget_others(&mut self, led: &[Arc<Partition>], logs: &Pointers) {
- let keys: AHashSet<_> = led.iter().map(|partition| partition.key()).chain(logs.keys().copied()).collect();
+        let keys: AHashSet<_> = led.iter().map(|partition| partition.key()).chain(logs.keys().copied()).collect();
         self.walked.retain(|key, _| keys.contains(key));
         self.retries.retain(|key, _| keys.contains(key));
         self.due.retain(|key, _| keys.contains(key));
@@ -185,7 +185,8 @@ self.examine_copies().await
 
         for (key, pointer) in logs {
             let is_listed = pointer.end.manifest.is_none_or(|at| manifests.binary_search(&at.object).is_ok());
-            if !is_listed && !self.retries.contains_key(key) { self.due.entry(*key).or_default();
+            if !is_listed && !self.retries.contains_key(key) {
+                self.due.entry(*key).or_default();
             }
         }
         let starts: AHashMap<_, _> = logs.iter().map(|(key, pointer)| (*key, pointer.start.offset)).collect();

@@ -172,8 +172,13 @@ impl Backups {
     async fn stop_writes(&self, ownership: &mut Ownership, look: &Look) -> String {
         let store = &self.tiering.store;
         let trouble = troubles::of(look.verdict, look.found, self.cluster_id());
-        let is_foreign =
-            matches!(look.verdict, BucketRelation::Occupied | BucketRelation::TakenOver | BucketRelation::Diverged | BucketRelation::CopiedDisk);
+        let is_foreign = matches!(
+            look.verdict,
+            BucketRelation::Occupied
+                | BucketRelation::TakenOver
+                | BucketRelation::Diverged
+                | BucketRelation::CopiedDisk
+        );
         let is_news = !store.is_superseded();
         store.set_standing(if is_foreign { Standing::Foreign } else { Standing::Unconfirmed });
         ownership.proved = 0;

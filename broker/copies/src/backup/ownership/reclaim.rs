@@ -90,7 +90,7 @@ impl Backups {
             let ends_later = pointer.map(|it| it.end.offset).max(end_on_disk) < Some(saved.end);
             let has_gone_on = common.get(&saved.key()).copied().unwrap_or(Offset(0)) < saved.end;
             let has_same_end = async || match saved.copy() {
- Some(LogCopy { pointer, last_crc: Some(crc), .. }) => {
+                Some(LogCopy { pointer, last_crc: Some(crc), .. }) => {
                     let replica = replica.clone();
                     on_disk(move || replica?.batch_crc(pointer.end.offset + -1)).await.flatten() == Some(crc)
                 }

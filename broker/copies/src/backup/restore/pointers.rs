@@ -28,6 +28,7 @@ use weir_storage::producer_state::decode_snapshot;
 
 use crate::backup::coverage::withholds_tail;
 use crate::backup::head::{Head, HeadName, Saved};
+use crate::backup::lost::copy::{aborted_in_tail, overlapping, parts_of_copy, survey_copy};
 use crate::backup::lost::lineage::{Lineage, RESTORE_SWEEP_MARGIN};
 use crate::backup::lost::loss::{Cause, Loss, Piece, in_words, losses, named, without};
 use crate::backup::lost::objects::{Access, Objects, unless_lost};
@@ -37,7 +38,6 @@ use crate::backup::lost::restored::{abort_marker, salvage_copy};
 use crate::backup::lost::salvage::{Salvage, batches_within, lost_in_tail};
 use crate::backup::lost::sources::Sources;
 use crate::backup::lost::survey::{Survey, Surveyed, manifest_of};
-use crate::backup::lost::copy::{aborted_in_tail, overlapping, parts_of_copy, survey_copy};
 
 /// The most requests at a time. None reads more than a part of a copy.
 const PARALLEL_READS: usize = 32;
@@ -192,7 +192,8 @@ impl<'a> Writer<'a> {
         for (saved, (surveyed, Tail { parts, mut aborted })) in partitions.iter().zip(surveys) {
             let before = saved.pointer.unwrap_or_else(|| covering(saved.start, saved.start, None));
             let gap = self.image.map_or_else(
-                || gap(saved, self.name.cut_ms).filter(|_| !parts.is_empty()), |image| gap_of(image, saved, self.name.cut_ms),
+                || gap(saved, self.name.cut_ms).filter(|_| !parts.is_empty()),
+                |image| gap_of(image, saved, self.name.cut_ms),
             );
             let is_sound = !surveyed.is_changed && gap.is_none() && losses(&surveyed.pieces).is_empty();
             if is_sound && parts.is_empty() && (before.end.offset >= saved.end || before.is_empty()) {
@@ -211,11 +212,14 @@ impl<'a> Writer<'a> {
             for piece in &parts {
                 let offsets = end..piece.end();
                 match reads.next().await.expect("a read for each part")? {
-                    Ok(batches) => self.add_part(&mut log, batches_within(&batches, &offsets), offsets, &aborted).await?,
+                    Ok(batches) => {
+                        self.add_part(&mut log, batches_within(&batches, &offsets), offsets, &aborted).await?
+                    }
                     Err(loss) => {
                         let epoch = log.epoch.max(loss.epoch);
                         let loss = lost_in_tail(loss);
-                        let loss = Loss { offsets, epoch: log.epoch.max(loss.epoch), newest_ms: self.name.cut_ms, ..loss };
+                        let loss =
+                            Loss { offsets, epoch: log.epoch.max(loss.epoch), newest_ms: self.name.cut_ms, ..loss };
                         self.add_lost(&mut log, saved, vec![Piece::Lost(loss)], &closing.closed).await?;
                         log.epoch = log.epoch.max(epoch);
                     }
@@ -320,8 +324,8 @@ impl<'a> Writer<'a> {
         batches: Bytes,
         offsets: Range<Offset>,
         aborted: &[Aborted],
-) -> Result<(), BucketError> {
- let before = &log.manifest.producers;
+    ) -> Result<(), BucketError> {
+        let before = &log.manifest.producers;
         let before =
             if before.is_empty() { Vec::new() } else { decode_snapshot(before).map_err(|it| self.damaged(it))? };
         let first_own_epoch = self.first_own_epoch(log.manifest.topic_id);
@@ -376,7 +380,7 @@ impl<'a> Writer<'a> {
         let origin = self.image.and_then(|image| image.links().of_topic(saved.topic_id));
         let is_copy = origin.is_some_and(|origin| !origin.is_promoted());
         let Some(copy) = saved.copy().filter(|_| !is_copy) else { return Closing::default() };
-let end = copy.pointer.end;
+        let end = copy.pointer.end;
         let mut markers = BytesMut::new();
         let mut closed = Vec::new();
         for (open, offset) in copy.open().zip(end.offset.get()..) {

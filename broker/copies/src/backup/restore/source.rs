@@ -281,15 +281,15 @@ impl BackedUpCluster {
     }
 
     /// The head that a restore would take. Fails for a wrong key, for a backup of a newer release, and if every head is damaged.
- pub(super) async fn check_readable(&self) -> Result<Option<Head>, RestoreError> {
+    pub(super) async fn check_readable(&self) -> Result<Option<Head>, RestoreError> {
         let mut failure = None;
         for name in candidates(self.heads().await?, self.at_ms)? {
             match self.read(name).await {
                 Err(error) if is_damage(&error) => drop(failure.get_or_insert(error)),
                 outcome => return outcome.map(Some),
-}
-}
- failure.map_or(Ok(None), Err)
+            }
+        }
+        failure.map_or(Ok(None), Err)
     }
 
     async fn heads(&self) -> Result<Vec<HeadName>, BucketError> {

@@ -59,7 +59,8 @@ impl MemoryBucket {
 
     pub(super) fn reached_by(&self, image: &BucketImage) -> BTreeSet<String> {
         let mut reader = self.reader();
-        for (_, pointer) in image.pointers() { reader.pointed(pointer);
+        for (_, pointer) in image.pointers() {
+            reader.pointed(pointer);
         }
         reader.reached
     }
@@ -103,18 +104,18 @@ impl Reader<'_> {
         let offsets = pointer.start.offset..pointer.end.offset;
         let entries = pointer.end.manifest.map(|at| self.manifest(at).entries).unwrap_or_default();
         let mut batches = Vec::new();
-        self.add( &entries, offsets.start, &mut batches);
+        self.add(&entries, offsets.start, &mut batches);
         Records { batches: batches_within(&batches.into(), &offsets), offsets }
     }
 
     fn add(&mut self, entries: &[Entry], start: Offset, batches: &mut Vec<u8>) {
         for entry in entries.iter().filter(|entry| entry.end > start) {
             if entry.level == 0 {
-let part = Part::stored(entry, &self.read(Folder::Data, entry.whole_extent())).unwrap();
+                let part = Part::stored(entry, &self.read(Folder::Data, entry.whole_extent())).unwrap();
                 batches.extend_from_slice(part.batches());
             } else {
                 let page = decode_page(entry, &self.read(Folder::Data, entry.at)).unwrap();
-                self.add( &page, start, batches);
+                self.add(&page, start, batches);
             }
         }
     }

@@ -182,7 +182,7 @@ impl World {
         reader.saved(saved);
         let reached = reader.reached;
         let (_, mut pointer) = self.bucket.lend(&reached, async |it| topic.pointers(it, CLUSTER, sweep).await)[0];
-        assert_eq!(self.bucket.reader().pointed( &pointer), records, "{former_id} from {name}");
+        assert_eq!(self.bucket.reader().pointed(&pointer), records, "{former_id} from {name}");
         if let Some(at) = pointer.end.manifest {
             let manifest = Manifest { topic_id, ..self.bucket.reader().manifest(at) };
             pointer.end.manifest = Some(self.put_manifest(&manifest));
@@ -215,7 +215,7 @@ impl World {
         self.apply(BackupsRecord::default());
         self.topics.clear();
         for (topic_id, records) in logs {
-            let restored = self.pointer(topic_id).map(|pointer| self.bucket.reader().pointed( &pointer));
+            let restored = self.pointer(topic_id).map(|pointer| self.bucket.reader().pointed(&pointer));
             assert_eq!(restored.unwrap_or_default(), records, "{topic_id} from {name}");
             self.open_log(topic_id, &records);
         }

@@ -28,7 +28,7 @@ pub(super) struct Driver {
     keeper: Keeper,
     last: Option<HeadName>,
     reusable: Reusable,
- generation: u64,
+    generation: u64,
 }
 
 /// The early end of an attempt.
@@ -163,14 +163,10 @@ impl World {
         if failure.is_some() { Err(Failed) } else { Ok(partitions) }
     }
 
-    fn tidy(
-        &mut self,
-        keeper: &mut Keeper,
-        before: BucketImage,
-    ) -> Result<(), Failed> {
+    fn tidy(&mut self, keeper: &mut Keeper, before: BucketImage) -> Result<(), Failed> {
         self.request()?;
         let heads = &self.bucket.heads();
-        
+
         let image = &self.image.clone();
         let Self { retention_ms, hold, now, .. } = *self;
         let mut tidying = keeper.tidy(Written { heads, requested: &[], image, retention_ms, hold, now });
@@ -199,7 +195,7 @@ impl World {
                         self.apply(backups);
                     }
                     Effect::DeleteBare { .. } => {}
-Effect::Read(name) => tidying.on_read(name, self.bucket.head(name)),
+                    Effect::Read(name) => tidying.on_read(name, self.bucket.head(name)),
                     Effect::Report(unusable) => assert!(unusable.iter().all(|name| self.bucket.head(*name).is_none())),
                     Effect::Sweep(mut judges) => {
                         judges.push(before.clone());

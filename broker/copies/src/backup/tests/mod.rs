@@ -180,8 +180,7 @@ impl World {
         let mut needed = self.backups[&newest].reached.clone();
         needed.extend(heads.iter().map(|name| name.path(CLUSTER)));
         assert_eq!(self.bucket.objects.keys().find(|name| !needed.contains(*name)), None, "garbage has stayed");
-
-        }
+    }
 }
 
 fn seeds() -> Range<u64> {

@@ -3,13 +3,15 @@
 //! | asked | the backup |
 //! |---|---|
 //! | with a time | the newest of that time or before |
-//! | without one | the newest that has a deleted topic of that name |
+//! | without one | the newest that has a topic of that name which is deleted, or has an offline partition |
 //!
 //! A topic remembers the backup that it came from, so a repeated command finds its work done.
 
+use std::sync::Arc;
+
 use weir_broker::durability::tiering::on_disk;
 use weir_bucket::BucketError;
-use weir_controller::image::MetadataImage;
+use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::BackupId;
 use weir_private::topic_restore::RestoreTopic;
 use weir_protocol::error_code::ErrorCode;
@@ -46,7 +48,9 @@ impl Restorer {
             (_, Some(backup), None) => return Ok(Choice::Done(backup)),
             _ => {}
         }
-        let present = image.topic_id(&asked.name);
+        // No backup is made while a partition is offline, so the newest one is from before that loss.
+        let is_online = |topic: &&Arc<Topic>| topic.partitions().all(|(_, partition)| partition.has_leader());
+        let present = image.topic_by_name(&asked.name).filter(is_online).map(|topic| topic.id);
         let mut heads = self.heads(asked.at_ms).await?;
         let kept = heads.ahead[0].cut_ms..=heads.ahead[heads.ahead.len() - 1].cut_ms;
         while let Some((backup, head)) = heads.next().await? {

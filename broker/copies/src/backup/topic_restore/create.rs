@@ -125,7 +125,7 @@ impl Restorer {
         state: BucketStateRecord,
     ) -> Result<Vec<Planned>, BucketError> {
         let saved = &chosen.held.partitions;
- match self.plan(chosen, saved, owner, state).await {
+        match self.plan(chosen, saved, owner, state).await {
             Err(error) if is_lost(&error) => {}
             outcome => return outcome,
         }
@@ -150,8 +150,10 @@ impl Restorer {
         state: BucketStateRecord,
     ) -> Result<Vec<Planned>, BucketError> {
         let image = &chosen.head.image;
-        let topic = OfTopic { name: chosen.backup.into(), image, partitions: saved, is_tiered: chosen.is_tiered(), owner };
-        let pointers = topic.pointers(self.tiering.store.bucket(), self.node.controller.cluster_id(), state.sweep).await?;
+        let topic =
+            OfTopic { name: chosen.backup.into(), image, partitions: saved, is_tiered: chosen.is_tiered(), owner };
+        let pointers =
+            topic.pointers(self.tiering.store.bucket(), self.node.controller.cluster_id(), state.sweep).await?;
         let objects = &self.objects();
         let reads: Vec<_> = pointers.iter().map(|(key, pointer)| manifest_of(objects, *key, pointer)).collect();
         let manifests: Vec<_> = stream::iter(reads).buffered(PARALLEL_MANIFESTS).collect().await;
@@ -203,7 +205,8 @@ fn request(asked: &RestoreTopic, chosen: &Chosen) -> Option<RestoreTopicRequest>
         configs: configs.into_iter().map(|(name, value)| (name, Some(value))).collect(),
     };
     let earlier = chosen.head.image.bucket().origin(former.id).into_iter().flat_map(|origin| &origin.ancestors);
-let origin = TopicOrigin { ancestors: [former.id].into_iter().chain(earlier.copied()).collect(),
+    let origin = TopicOrigin {
+        ancestors: [former.id].into_iter().chain(earlier.copied()).collect(),
         name: former.name.clone(),
         backup: chosen.backup,
         first_own_epoch: LeaderEpoch(last_epoch.get().saturating_add(RESTORE_EPOCH_MARGIN)),

@@ -22,7 +22,7 @@ const TOLERATED_SHARE: u64 = 10;
 pub(super) struct Planned {
     pub(super) pointer: BucketPointer,
     pub(super) manifest: Manifest,
-    }
+}
 
 impl Planned {
     /// The number of restored offsets below `offset`.
@@ -33,11 +33,7 @@ impl Planned {
 
 impl Restorer {
     /// Returns the number of restored offsets that retention will delete.
-    pub(super) async fn check_retention(
-        &self,
-        config: &LogConfig,
-        logs: &[Planned],
-    ) -> Result<u64, RestoreError> {
+    pub(super) async fn check_retention(&self, config: &LogConfig, logs: &[Planned]) -> Result<u64, RestoreError> {
         let restored: u64 = logs.iter().map(|log| log.restored_before(log.pointer.end.offset)).sum();
         let limits = [
             ("retention.ms", config.retention_ms, (config.retention_ms, -1)),

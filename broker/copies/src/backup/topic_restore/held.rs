@@ -53,7 +53,8 @@ fn from(mut saved: Saved, start: Offset) -> Saved {
     let offset = start.min(saved.end);
     saved.start = saved.start.max(offset);
     if let Some(pointer) = saved.pointer.as_mut().filter(|pointer| pointer.start.offset < offset) {
-        pointer.start = PointerStart { offset, epoch: LeaderEpoch::NONE, oldest_ms: PointerStart::UNKNOWN_MS, ..pointer.start };
+        pointer.start =
+            PointerStart { offset, epoch: LeaderEpoch::NONE, oldest_ms: PointerStart::UNKNOWN_MS, ..pointer.start };
         if pointer.is_empty() {
             *pointer = covering(offset, offset, None);
         }

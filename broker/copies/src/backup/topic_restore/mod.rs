@@ -21,7 +21,6 @@ mod held;
 use std::ops::Range;
 use std::sync::Arc;
 
-
 use tokio::sync::Semaphore;
 
 use weir_broker::cluster::administration::Administration;
@@ -63,7 +62,7 @@ pub struct Payer {
 
 /// One request, on the thread `weir-bucket`.
 struct Restorer {
- backups: Arc<Backups>,
+    backups: Arc<Backups>,
     node: Arc<Administration>,
     tiering: Arc<Tiering>,
     payer: Payer,
@@ -74,17 +73,19 @@ struct Chosen {
     backup: BackupId,
     head: Head,
     held: Held,
- /// The times of later backups that are damaged.
- damaged_ms: Vec<i64>,
+    /// The times of later backups that are damaged.
+    damaged_ms: Vec<i64>,
 }
 
 impl Backups {
     /// Answers a request that has been authorised. A restore that has begun goes on if the caller stops waiting.
-    pub async fn restore_topic(self: &Arc<Self>,
+    pub async fn restore_topic(
+        self: &Arc<Self>,
         request: TopicRestoreRequest,
         payer: Payer,
     ) -> Result<TopicRestoreAnswer, Refused> {
-        let restorer = Restorer { backups: self.clone(), node: self.node.clone(), tiering: self.tiering.clone(), payer };
+        let restorer =
+            Restorer { backups: self.clone(), node: self.node.clone(), tiering: self.tiering.clone(), payer };
         let turn = TURNS.acquire().await;
         let task = self.tiering.runtime().spawn(async move {
             let answer = match request {
@@ -202,7 +203,7 @@ fn restored(change: Change, backup: BackupId) -> Restored {
         expiring_offsets: 0,
         former_defaults: Vec::new(),
         damaged_ms: Vec::new(),
-        
+
         has_expired: false,
     }
 }

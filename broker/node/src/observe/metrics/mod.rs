@@ -144,7 +144,7 @@ impl Collector for Gathered {
             bucket::backups(&mut encoder, self.exposition.broker.administration.newest_backup())?;
         }
         relay::encode(&mut encoder, &self.exposition.broker)?;
-        let Broker { partitions, logs, durability, .. } = &*self.exposition.broker;
+        let Broker { partitions, logs, .. } = &*self.exposition.broker;
         scrub::encode(&mut encoder, &self.exposition.copies)?;
         validation::encode(&mut encoder, &self.exposition.broker.validation.figures, self.detail)?;
         zones::encode(&mut encoder, &self.exposition.broker.zones)?;
