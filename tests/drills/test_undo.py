@@ -30,7 +30,6 @@ UNDO = {"undo.retention.ms": None, "undo.max.disk.percent": 100}
 NO_BUCKET = UNDO | {"bucket.url": None}
 
 
-
 @pytest.fixture(scope="module", params=[(1, NO_BUCKET), (3, UNDO)], ids=["one node without a bucket", "three with one"])
 def cluster(module_site, request):
     nodes, settings = request.param
@@ -61,7 +60,7 @@ class WeirCommands:
 
 class KafkaAdmin:
     def __init__(self, cluster):
-                self.admin = AdminClient(cluster.config({"client.id": "terraform"}))
+        self.admin = AdminClient(cluster.config({"client.id": "terraform"}))
 
     def delete(self, topic):
         results(self.admin.delete_topics([topic]))
@@ -173,6 +172,72 @@ def test_a_topic_whose_name_is_taken_comes_back_beside_the_new_one_or_in_its_pla
     undo(cluster, topic, "--as", f"{topic}-new")
     assert cluster.read(f"{topic}-new") == new and committed(cluster, group, f"{topic}-new") == 3
     assert cluster.read(topic) == former
+
+
+def begin(cluster, topics, value):
+    """Returns a producer whose open transaction has written the value to each topic."""
+    producer = cluster.producer({"transactional.id": unique("shop"), "transaction.timeout.ms": 600_000})
+    producer.init_transactions(PATIENCE_S)
+    write_in_transaction(producer, topics, value)
+    return producer
+
+
+def write_in_transaction(producer, topics, value):
+    producer.begin_transaction()
+    for topic in topics:
+        producer.produce(topic, value, partition=0)
+    assert producer.flush(PATIENCE_S) == 0
+
+
+@pytest.mark.parametrize("is_committed", [True, False], ids=["committed", "aborted"])
+def test_a_transaction_that_ends_while_its_topic_is_deleted_comes_back_with_its_outcome(cluster, is_committed):
+    topic, other = (cluster.create(unique("orders")) for _ in range(2))
+    producer = begin(cluster, [topic, other], b"first")
+    cluster.weir("topic", "delete", topic)
+    cluster.settle()
+    ends = [producer.commit_transaction, producer.abort_transaction]
+    end, opposite = ends if is_committed else reversed(ends)
+    end(PATIENCE_S)
+    expected = [b"first"] if is_committed else []
+    assert cluster.read(other, isolation="read_uncommitted") == [b"first"]
+    eventually(lambda: offset_at(cluster, other, OffsetSpec.latest()) == 2)
+
+    undo(cluster, topic)
+    # The producer's next transaction has the same epoch, and must not end the first one.
+    write_in_transaction(producer, [topic, other], b"second")
+    opposite(PATIENCE_S)
+    expected += [] if is_committed else [b"second"]
+    eventually(lambda: cluster.read(topic) == cluster.read(other) == expected)
+    assert change_of(cluster, topic) is None
+
+
+@pytest.mark.parametrize("is_undone_first", [False, True], ids=["before the undo", "after it"])
+def test_a_transaction_commits_in_a_topic_that_comes_back_beside_a_new_one(cluster, is_undone_first):
+    topic, other = (cluster.create(unique("orders")) for _ in range(2))
+    producer = begin(cluster, [topic, other], b"first")
+    cluster.weir("topic", "delete", topic)
+    cluster.create(topic)
+    steps = [lambda: producer.commit_transaction(PATIENCE_S), lambda: undo(cluster, topic, "--as", f"{topic}-before")]
+    for step in reversed(steps) if is_undone_first else steps:
+        step()
+    eventually(lambda: cluster.read(f"{topic}-before") == cluster.read(other) == [b"first"])
+    assert cluster.read(topic) == []
+
+
+def test_the_offsets_of_a_transaction_that_commits_while_their_topic_is_deleted_come_back(cluster):
+    topic, output, group = cluster.create(unique("orders")), cluster.create(unique("bills")), unique("billing")
+    cluster.write(topic, values("order", 100))
+    consume_as(cluster, group, topic, 40)
+    producer = begin(cluster, [output], b"up to 60")
+    with closing(cluster.consumer(group)) as consumer:
+        producer.send_offsets_to_transaction([TopicPartition(topic, 0, 60)], consumer.consumer_group_metadata(), PATIENCE_S)
+    cluster.weir("topic", "delete", topic)
+    cluster.settle()
+    producer.commit_transaction(PATIENCE_S)
+    assert committed(cluster, group, topic) == OFFSET_INVALID
+
+    undo(cluster, topic, "--as", f"{topic}-before")
+    assert committed(cluster, group, f"{topic}-before") == 60
 
 
 def test_a_trim_hides_records_as_kafka_deletes_them_and_is_undone(cluster, tool):

@@ -48,7 +48,7 @@ impl MetadataPublisher for Publisher {
         // A coordinator also hears of a topic that is back, and of one whose deletion has become final. But not by its name,
         // which another topic may have by now.
         let undoable = delta.undoable.iter().filter_map(|change| match change.loss {
-            Loss::Topic { topic_id, .. } => Some((topic_id, "")),
+            Loss::Topic { topic_id, .. } | Loss::Returned { topic_id, .. } => Some((topic_id, "")),
             _ => None,
         });
         let names = BTreeMap::from_iter(undoable.chain(delta.deleted_topics().map(|topic| (topic.id, &*topic.name))));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
 use weir_private::undo::ChangeId;
-use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId};
+use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, ProducerId, TopicId};
 
 use super::{ConfigResource, MetadataImage};
 use crate::record::{
@@ -34,6 +34,10 @@ pub struct UndoImage {
     changes: OrdMap<ChangeId, Arc<UndoableChange>>,
     /// The changes by their topics. Those of the defaults and of the clock concern all topics, and have the nil id.
     by_topic: OrdSet<(TopicId, ChangeId)>,
+    /// The deletions of topics, undone or not, by the names that the topics had.
+    by_name: OrdSet<(Arc<str>, ChangeId)>,
+    /// Whether a transaction is committed, by its producer and its deletion.
+    outcomes: OrdMap<(ProducerId, ChangeId), bool>,
     starts: OrdMap<Key, VisibleStart>,
     statics: OrdMap<BrokerId, Retention>,
 }
@@ -67,6 +71,19 @@ impl UndoImage {
     /// Whether a deleted topic can be brought back.
     pub fn hides_topic(&self, topic_id: TopicId) -> bool {
         self.of_topic(topic_id).any(|change| matches!(change.loss, Loss::Topic { .. }))
+    }
+
+    /// The deletions, undone or not, of the topics that had this name.
+    pub(crate) fn deletions_of(&self, name: &str) -> impl Iterator<Item = &Arc<UndoableChange>> {
+        let name = Arc::<str>::from(name);
+        let ids = self.by_name.range((name.clone(), 0)..=(name, ChangeId::MAX));
+        ids.filter_map(|(_, id)| self.changes.get(id))
+    }
+
+    /// Whether the transaction is committed that a producer had open in a topic at its `deletion`. `None` until that is noted.
+    pub fn outcome(&self, producer_id: ProducerId, deletion: ChangeId) -> Option<bool> {
+        let mut since = self.outcomes.range((producer_id, deletion)..=(producer_id, ChangeId::MAX));
+        since.next().map(|(_, committed)| *committed)
     }
 
     /// The start that clients see, if records of the partition were ever hidden.
@@ -228,11 +245,23 @@ impl MetadataImage {
         let undo = &mut self.undo;
         undo.last_id = undo.last_id.max(*id);
         let before = undo.changes.remove(id);
-        if let Some(entry) = before.as_deref().and_then(index_of) {
-            undo.by_topic.remove(&entry);
+        if let Some(before) = &before {
+            if let Some(entry) = index_of(before) {
+                undo.by_topic.remove(&entry);
+            }
+            if let Some((name, _)) = before.deleted() {
+                undo.by_name.remove(&(name.clone(), *id));
+            }
+            if let Loss::Outcome { producer_id, deletion, .. } = before.loss {
+                undo.outcomes.remove(&(producer_id, deletion));
+            }
         }
         if let Some(change) = change {
             undo.by_topic.extend(index_of(change));
+            undo.by_name.extend(change.deleted().map(|(name, _)| (name.clone(), *id)));
+            if let Loss::Outcome { producer_id, deletion, committed } = change.loss {
+                undo.outcomes.insert((producer_id, deletion), committed);
+            }
             undo.changes.insert(*id, change.clone());
         }
         if let Some(topic_id) = before.and_then(|before| before.topic_id()) {

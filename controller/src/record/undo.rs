@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use weir_private::undo::{Actor, ChangeId, GroupOffset};
 use weir_protocol::codec::{ReadError, Reader, Writer};
-use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId};
 
 use super::{MetadataRecord, RecordBody, WEIR_RECORD_TYPES_START, change};
 use crate::retention::Retention;
@@ -35,7 +35,7 @@ pub struct UndoableChange {
     pub former: Vec<MetadataRecord>,
 }
 
-/// The thing that a change has deleted.
+/// The thing that a change has deleted. `Returned` and `Outcome` only serve the transactions in deleted topics, and are not listed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Loss {
     /// A topic. The former records are its settings, its partitions and its link.
@@ -44,6 +44,28 @@ pub enum Loss {
         topic_id: TopicId,
         /// Its name.
         name: Arc<str>,
+        /// The first id of the producers that cannot have written to it.
+        next_producer_id: ProducerId,
+    },
+    /// The deletion of a topic that is back. The change keeps its number.
+    Returned {
+        /// The id of the topic.
+        topic_id: TopicId,
+        /// Its name at the deletion.
+        name: Arc<str>,
+        /// The first id of the producers that cannot have written to it before.
+        next_producer_id: ProducerId,
+        /// The leader epoch of each partition at the deletion.
+        epochs: BTreeMap<PartitionIndex, LeaderEpoch>,
+    },
+    /// The end of a transaction whose markers cannot reach a deleted topic.
+    Outcome {
+        /// Its producer.
+        producer_id: ProducerId,
+        /// The newest deletion of a topic with a name that it has.
+        deletion: ChangeId,
+        /// Whether it is committed rather than aborted.
+        committed: bool,
     },
     /// The first records of partitions.
     Records {
@@ -83,9 +105,26 @@ impl UndoableChange {
     /// The topic that it concerns, if it concerns one.
     pub fn topic_id(&self) -> Option<TopicId> {
         match self.loss {
-            Loss::Topic { topic_id, .. } | Loss::Records { topic_id, .. } => Some(topic_id),
+            Loss::Topic { topic_id, .. } | Loss::Returned { topic_id, .. } | Loss::Records { topic_id, .. } => {
+                Some(topic_id)
+            }
             Loss::Retention { topic_id, .. } => topic_id,
-            Loss::Time { .. } | Loss::Offsets { .. } | Loss::Access => None,
+            Loss::Time { .. } | Loss::Offsets { .. } | Loss::Access | Loss::Outcome { .. } => None,
+        }
+    }
+
+    /// Whether an operator can undo or purge it.
+    pub fn is_listed(&self) -> bool {
+        self.part_of().is_none() && !matches!(self.loss, Loss::Returned { .. } | Loss::Outcome { .. })
+    }
+
+    /// For the deletion of a topic, undone or not: the name that the topic had, and the first id of later producers.
+    pub(crate) fn deleted(&self) -> Option<(&Arc<str>, ProducerId)> {
+        match &self.loss {
+            Loss::Topic { name, next_producer_id, .. } | Loss::Returned { name, next_producer_id, .. } => {
+                Some((name, *next_producer_id))
+            }
+            _ => None,
         }
     }
 

@@ -9,11 +9,11 @@ use weir_controller::decide::{
     UndoRequest, UndoResponse, Undoable,
 };
 use weir_controller::image::{ConfigResource, MetadataDelta, MetadataImage, UNDO_VERSION_FEATURE};
-use weir_controller::record::{FeatureLevelRecord, Loss, MetadataRecord};
+use weir_controller::record::{FeatureLevelRecord, Loss, MetadataRecord, ProducerIdsRecord};
 use weir_controller::retention::Retention;
 use weir_private::undo::{Actor, ChangeId, Placement};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
+use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId};
 
 use crate::decide::cluster::{Cluster, ORDERS, brokers, decided};
 
@@ -87,7 +87,51 @@ fn a_topic_comes_back_with_its_id_and_waits_for_the_longest_log() {
     assert!(!replicated.has_leader() && replicated.isr.is_empty() && replicated.leader_epoch > epoch);
     assert_eq!(replicated.last_known_elr(), brokers(&[1, 2, 3]));
     assert_eq!(cluster.partition(ORDERS, 1).leader, BrokerId(2));
-    assert_eq!(cluster.image.undo().changes().count(), 0);
+    assert!(cluster.image.undo().changes().all(|change| !change.is_listed()));
+    assert!(ask(&mut cluster, UndoRequest::Revert(1, Placement::AsBefore)).is_err());
+}
+
+/// Ends a transaction in `orders` as a coordinator does. Returns whether its outcome had to be noted.
+fn end_transaction(cluster: &mut Cluster, producer: i64, committed: bool) -> bool {
+    let note = UndoRequest::for_outcome(&cluster.image, ["orders"].into_iter(), ProducerId(producer), committed);
+    note.is_some_and(|note| ask(cluster, note).is_ok())
+}
+
+/// A cluster that has handed out the producer ids below 10.
+fn with_producers() -> Cluster {
+    let mut cluster = cluster();
+    cluster.apply(ProducerIdsRecord {
+        broker: BrokerId(1),
+        broker_epoch: BrokerEpoch(1),
+        next_producer_id: ProducerId(10),
+    });
+    cluster
+}
+
+#[test]
+fn only_the_first_outcome_of_an_earlier_producer_is_noted_and_it_outlasts_the_undo() {
+    let mut cluster = with_producers();
+    assert!(!end_transaction(&mut cluster, 7, false));
+    delete(&mut cluster, 0);
+    let mut cluster = cluster.with_topic("orders", Uuid::from_u128(77), &[&[1]]);
+    assert!(end_transaction(&mut cluster, 7, true));
+    assert!(!end_transaction(&mut cluster, 7, false) && !end_transaction(&mut cluster, 10, false));
+
+    ask(&mut cluster, UndoRequest::Revert(1, Placement::As("before".into()))).unwrap();
+    assert!(end_transaction(&mut cluster, 8, false));
+    let outcomes = |cluster: &Cluster| [7, 8, 9].map(|id| cluster.image.undo().outcome(ProducerId(id), 1));
+    ask(&mut cluster, UndoRequest::Expire(DAY_MS)).unwrap();
+    assert_eq!(outcomes(&cluster), [Some(true), Some(false), None]);
+    ask(&mut cluster, UndoRequest::Expire(4 * DAY_MS)).unwrap();
+    assert_eq!((outcomes(&cluster), cluster.image.undo().changes().count()), ([None; 3], 0));
+}
+
+#[test]
+fn no_outcome_is_noted_for_a_topic_that_is_back_under_its_name() {
+    let mut cluster = with_producers();
+    delete(&mut cluster, 0);
+    ask(&mut cluster, UndoRequest::Revert(1, Placement::AsBefore)).unwrap();
+    assert!(!end_transaction(&mut cluster, 7, true));
 }
 
 #[test]

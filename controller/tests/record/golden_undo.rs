@@ -6,7 +6,7 @@ use weir_controller::record::{
 };
 use weir_controller::retention::Retention;
 use weir_private::undo::{Actor, GroupOffset};
-use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
+use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId};
 
 use crate::record::golden::{id, is};
 
@@ -30,8 +30,21 @@ fn each_kind_of_change_and_its_end() {
     let topic = r#""topic_id":"01020304-0506-0708-0000-000000000001""#;
     let ranges = [(PartitionIndex(0), Offset(1)..Offset(5))].into();
     let offsets = vec![GroupOffset { topic: "t".into(), partition: 0, offset: 4, metadata: String::new() }];
+    let next_producer_id = ProducerId(3);
+    let epochs = [(PartitionIndex(0), LeaderEpoch(2))].into();
     let losses = [
-        (Loss::Topic { topic_id: id(1), name: "t".into() }, format!(r#"{{"Topic":{{{topic},"name":"t"}}}}"#)),
+        (
+            Loss::Topic { topic_id: id(1), name: "t".into(), next_producer_id },
+            format!(r#"{{"Topic":{{{topic},"name":"t","next_producer_id":3}}}}"#),
+        ),
+        (
+            Loss::Returned { topic_id: id(1), name: "t".into(), next_producer_id, epochs },
+            format!(r#"{{"Returned":{{{topic},"name":"t","next_producer_id":3,"epochs":{{"0":2}}}}}}"#),
+        ),
+        (
+            Loss::Outcome { producer_id: ProducerId(2), deletion: 6, committed: true },
+            r#"{"Outcome":{"producer_id":2,"deletion":6,"committed":true}}"#.to_owned(),
+        ),
         (
             Loss::Records { topic_id: id(1), ranges, part_of: Some(6) },
             format!(r#"{{"Records":{{{topic},"ranges":{{"0":{{"start":1,"end":5}}}},"part_of":6}}}}"#),

@@ -24,6 +24,8 @@ pub(crate) enum Timer {
     Step(GroupId, MemberId),
     /// The next check for expired offsets and groups.
     OffsetExpiry,
+    /// A transaction has ended while offsets of deleted topics wait for that.
+    DeletedTopics,
 }
 
 impl Hash for Timer {
@@ -31,7 +33,7 @@ impl Hash for Timer {
         match self {
             Timer::Session(group, member) | Timer::Step(group, member) => SessionOf(group, member).hash(hasher),
             Timer::Join(group) | Timer::Sync(group) => group.hash(hasher),
-            Timer::OffsetExpiry => {}
+            Timer::OffsetExpiry | Timer::DeletedTopics => {}
         }
     }
 }

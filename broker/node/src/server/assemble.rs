@@ -97,6 +97,7 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         coordinator: transactions,
         producer_ids: ProducerIds::new(config.node_id, controller.clone(), node.quorum.client.clone()),
         controller: controller.clone(),
+        controller_client: node.quorum.client.clone(),
         logs: logs.clone(),
         partitions: partitions.clone(),
         coordinators: coordinators.clone(),

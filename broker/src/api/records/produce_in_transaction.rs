@@ -8,7 +8,7 @@ use weir_protocol::records::batch::BatchHeader;
 
 use super::produce::{Part, Topic};
 use crate::api::call::Call;
-use crate::coordinators::transactions::Enlistment;
+use crate::coordinators::transactions::{Enlistment, refuse_if_marker_is_missed};
 use crate::net::Frame;
 use crate::partition::PartitionError;
 
@@ -28,7 +28,9 @@ pub(super) fn admit(call: &Call, id: &StrBytes, topics: &mut [Topic], frame: &Fr
         };
         let enlistment = enlistment.get_or_insert_with(|| Enlistment::new(id.clone(), producer, version));
         let admission = if enlistment.producer() == producer {
-            enlistment.admit(partition)
+            refuse_if_marker_is_missed(&call.image(), partition, producer.id)
+                .map_err(|error| partition.refuse(error))
+                .and_then(|()| enlistment.admit(partition))
         } else {
             Err(PartitionError::new(
                 ErrorCode::InvalidProducerIdMapping,

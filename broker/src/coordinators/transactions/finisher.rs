@@ -16,6 +16,8 @@ use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use weir_controller::decide::UndoRequest;
+use weir_controller::image::MetadataImage;
 use weir_coordinator::transaction::Decided;
 use weir_coordinator::transaction::Partitions;
 use weir_coordinator::transaction::shard::Decision;
@@ -104,7 +106,15 @@ impl Finisher {
         // Each leader has a try of its own, so that a slow one holds back no other partition.
         let (mut tries, mut left) = (JoinSet::new(), self.decision.partitions.clone());
         loop {
-            for (leader, partitions) in by_leader(&self.node, &left) {
+            let image = self.node.image();
+            let topics = self.decision.partitions.topics().map(|(name, _)| name.as_str());
+            let note = UndoRequest::for_outcome(&image, topics, marker.producer.id, marker.committed);
+            if let Some(note) = note {
+                let code = self.note_outcome(&image, note).await.err().unwrap_or(ErrorCode::None);
+                self.pause(None, code).await?;
+                continue;
+            }
+            for (leader, partitions) in by_leader(&image, &left) {
                 tries.spawn(deliver(self.node.clone(), self.disks.clone(), leader, (marker, self.attempt), partitions));
             }
             let Some(tried) = tries.join_next().await else { break };
@@ -122,6 +132,16 @@ impl Finisher {
             self.pause(None, code).await?;
         }
         Some(())
+    }
+
+    /// Has the controller keep the outcome for the deleted topics of the transaction, in case they come back.
+    async fn note_outcome(&self, image: &MetadataImage, note: UndoRequest) -> Result<(), ErrorCode> {
+        // Another coordinator may have completed the transaction before the deletion, and begun the next.
+        let shard = image.partition_by_name(TRANSACTION_STATE.name, self.decision.home);
+        if shard.is_none_or(|shard| shard.leader != self.node.id) {
+            return Err(ErrorCode::NotCoordinator);
+        }
+        self.node.controller_client.change(note).await?.map_err(|error| error.code)
     }
 
     /// Runs a step that locks the decision's shard, and so may wait for its disk. Returns `None` if the broker stops.
@@ -186,9 +206,9 @@ fn append_at_disk(
     Reply::Later(Box::pin(async move { appended.await.unwrap_or(ErrorCode::UnknownServerError) }))
 }
 
-/// Groups the partitions by their leaders. Those of deleted topics need no marker, and are left out.
-fn by_leader(node: &Transactions, partitions: &Partitions) -> BTreeMap<BrokerId, Partitions> {
-    let (image, mut by_leader) = (node.image(), BTreeMap::<_, Partitions>::new());
+/// Groups the partitions by their leaders. Those of deleted topics take no marker, and are left out.
+fn by_leader(image: &MetadataImage, partitions: &Partitions) -> BTreeMap<BrokerId, Partitions> {
+    let mut by_leader = BTreeMap::<_, Partitions>::new();
     for (topic, index) in partitions.iter() {
         if let Some(partition) = image.partition_by_name(topic, index) {
             by_leader.entry(partition.leader).or_default().insert(topic, index);

@@ -27,7 +27,7 @@ use weir_protocol::ordered::Ordered;
 use weir_storage::log::ProducerSnapshotView;
 
 use super::Transactions;
-use super::append_marker;
+use super::{append_marker, interrupted};
 use crate::partition::{Partition, PartitionKey};
 
 /// Time between two searches. The coordinators are asked about a transaction from the second search on that finds it.
@@ -59,7 +59,7 @@ pub async fn abort_hanging_transactions(node: Arc<Transactions>) {
         let now = Instant::now();
         let mut found = search(&node, &first_seen, now);
         first_seen = found.iter().map(|it| (it.key(), it.since)).collect();
-        found.retain(|it| it.since < now);
+        found.retain(|it| !interrupted::end(&node.image(), &it.partition, &it.producer) && it.since < now);
         found.sort_by_key(|it| it.since);
         found.truncate(MAX_ASKED);
         // The first question writes nothing, and nearly always leaves nothing.

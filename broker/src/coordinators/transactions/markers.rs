@@ -10,7 +10,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_storage::log::Admission;
 
-use super::Transactions;
+use super::{Transactions, refuse_if_marker_is_missed};
 use crate::partition::{Append, Partition, Placement, ProduceOrigin};
 
 /// Time that a marker waits to be replicated: Kafka's default of `request.timeout.ms`.
@@ -32,7 +32,8 @@ fn try_append(
     topic: &str,
     index: PartitionIndex,
 ) -> Result<Reply<ErrorCode>, ErrorCode> {
-    let Placement::Local(partition) = node.partitions.find(&node.image(), topic, index) else {
+    let image = node.image();
+    let Placement::Local(partition) = node.partitions.find(&image, topic, index) else {
         return Err(ErrorCode::UnknownTopicOrPartition);
     };
     if marker.attempt.is_some_and(|attempt| attempt.topic_id != partition.topic().id) {
@@ -51,6 +52,7 @@ fn try_append(
         // The transaction began before a link took the topic over. The source has ended it, or the promotion will.
         return Ok(Reply::Ready(ErrorCode::None));
     }
+    refuse_if_marker_is_missed(&image, &partition, marker.producer.id).map_err(|error| error.code)?;
     append_admitted_marker(partition, marker, &marker.admission())
 }
 

@@ -4,6 +4,7 @@
 //! - `enlistment`: a partition's leader asks the coordinator before a transaction begins there.
 //! - `finisher`: brings the markers of each decided transaction to its partitions; `markers`: appends them.
 //! - `hanging`: a partition's leader aborts the transactions that no coordinator knows, after a log has lost its end.
+//! - `interrupted`: the transactions that were open in a topic whose deletion is undone.
 //! - `hold`: holds back markers for the cut of a backup.
 //! - `disk_threads`: keep a disk that does not answer from the finisher's thread.
 //!
@@ -22,6 +23,7 @@ mod enlistment;
 mod finisher;
 mod hanging;
 mod hold;
+mod interrupted;
 mod markers;
 
 use std::sync::Arc;
@@ -37,6 +39,7 @@ use weir_storage::manager::LogManager;
 
 use super::{Coordinators, ProducerIds};
 use crate::partition::PartitionTable;
+use crate::peers::controller_client::ControllerClient;
 use crate::peers::{Peers, Purpose};
 pub use disk_threads::DiskThreads;
 pub(crate) use enlistment::Enlistment;
@@ -45,6 +48,7 @@ pub use hanging::abort_hanging_transactions;
 pub(crate) use hanging::claims;
 pub use hold::Hold;
 pub(crate) use hold::Holds;
+pub(crate) use interrupted::refuse_if_marker_is_missed;
 pub(crate) use markers::{append_admitted_marker, append_marker};
 
 /// The parts of a broker that transactions use.
@@ -53,6 +57,7 @@ pub struct Transactions {
     pub coordinator: TransactionCoordinator,
     pub producer_ids: ProducerIds,
     pub controller: Arc<Controller>,
+    pub controller_client: Arc<ControllerClient>,
     pub logs: Arc<LogManager>,
     pub partitions: Arc<PartitionTable>,
     /// A marker for an internal topic goes through that topic's coordinator.

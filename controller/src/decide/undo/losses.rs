@@ -47,7 +47,8 @@ fn topic(image: &MetadataImage, topic_id: TopicId) -> Option<Found> {
     let configs = configs.map(|(key, value)| config_changes::record(&resource, key, Some(value.clone())).into());
     let partitions = topic.partitions().map(|(index, partition)| partition.to_record(topic_id, index).into());
     let link = link.map(|link| TopicLinkRecord { topic_id, link: link.clone() }.into());
-    Some((Loss::Topic { topic_id, name: topic.name.clone() }, configs.chain(partitions).chain(link).collect()))
+    let loss = Loss::Topic { topic_id, name: topic.name.clone(), next_producer_id: image.next_producer_id() };
+    Some((loss, configs.chain(partitions).chain(link).collect()))
 }
 
 fn retentions(image: &MetadataImage, records: &[MetadataRecord]) -> Vec<Found> {

@@ -11,12 +11,14 @@
 //! | `losses` | finds the deletions among the records of any request, so that no request needs to know of undo |
 //! | `hide` | the starts that clients see after a trim or under a shortened retention |
 //! | `revert` | takes a change back |
+//! | `transactions` | the outcomes of the transactions that were open in a deleted topic |
 //!
 //! Invariant: the hidden records before the first offset that a change hides are the only ones that brokers may remove because of it.
 
 mod hide;
 mod losses;
 mod revert;
+mod transactions;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -107,7 +109,7 @@ pub enum UndoRequest {
         /// The offset of the first new record.
         offset: Offset,
     },
-    /// Notes a loss of offsets or of time, which no record of the metadata shows.
+    /// Notes a loss of offsets or of time, or the outcome of a transaction. No record of the metadata shows these.
     Note(Stamp, Loss),
     /// Notes the retention that a broker was started with, or that it has left.
     Started(BrokerId, Option<Retention>),
@@ -168,14 +170,20 @@ fn records(
         }
         UndoRequest::Note(stamp, loss) => {
             // A broker repeats a request whose answer it has not got.
-            let is_known = undo.changes().any(|it| it.at_ms == stamp.at_ms && it.loss == *loss);
+            let is_known = match *loss {
+                Loss::Outcome { producer_id, deletion, .. } => undo.outcome(producer_id, deletion).is_some(),
+                _ => undo.changes().any(|it| it.at_ms == stamp.at_ms && it.loss == *loss),
+            };
             Vec::from_iter((!is_known).then(|| stamp.on(undo.next_id(), loss.clone(), Vec::new()).into()))
         }
         &UndoRequest::Started(broker, retention) => vec![StaticRetentionRecord { broker, retention }.into()],
         UndoRequest::Revert(id, placement) => {
             let change = find(image, *id)?;
             let mut records = revert::decide(image, change, placement, context)?;
-            records.extend(end(image, [*id].into()));
+            match transactions::returned(change) {
+                Some(returned) => records.push(returned),
+                None => records.extend(end(image, [*id].into())),
+            }
             records
         }
         &UndoRequest::Purge(id) => {
@@ -187,7 +195,7 @@ fn records(
 }
 
 fn find(image: &MetadataImage, id: ChangeId) -> Result<&Arc<UndoableChange>, ApiError> {
-    let change = image.undo().change(id).filter(|change| change.part_of().is_none());
+    let change = image.undo().change(id).filter(|change| change.is_listed());
     change.ok_or_else(|| refused(format!("Change {id} is undone or final, or there has been none with that id.")))
 }
 

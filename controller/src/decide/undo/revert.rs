@@ -26,7 +26,7 @@ pub(super) fn decide(
     placement: &Placement,
     context: &Context<'_>,
 ) -> Records {
-    if let Loss::Topic { topic_id, name } = &change.loss {
+    if let Loss::Topic { topic_id, name, .. } = &change.loss {
         return topic(image, (*topic_id, name), &change.former, placement, context);
     }
     if *placement != Placement::AsBefore {
@@ -42,7 +42,7 @@ pub(super) fn decide(
         Loss::Retention { .. } => settings(image, &change.former, topic.map(|topic| &topic.name), context)?,
         Loss::Access => change.former.iter().filter(|record| is_missing(image, record)).cloned().collect(),
         // The caller commits the offsets of a group.
-        Loss::Topic { .. } | Loss::Records { .. } | Loss::Time { .. } | Loss::Offsets { .. } => Vec::new(),
+        _ => Vec::new(),
     };
     for part in Vec::from_iter(with_parts(image, change)).into_iter().rev() {
         records.extend(hide::revert(image, part)?);

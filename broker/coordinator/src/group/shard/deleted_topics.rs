@@ -2,9 +2,13 @@
 //!
 //! While a deletion can be undone, they are stored under [`hidden_name`]. So a new topic of the same name does not overwrite
 //! them, and no client finds them. They move back with their topic, whichever name that gets.
+//!
+//! A tombstone would also remove the offset of an open transaction, whose other writes are then committed without it. So such a
+//! partition keeps its key until the transaction has ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use weir_controller::image::MetadataImage;
 use weir_protocol::ids::TopicId;
 use weir_protocol::messages::StrBytes;
 
@@ -26,13 +30,14 @@ pub(crate) fn hidden_topic(name: &str) -> Option<TopicId> {
 }
 
 impl GroupCoordinatorShard {
-    /// Moves the offsets of these topics to the names that the topics have now, and removes those of topics that are gone for
-    /// good. An offset without a topic id is matched by name alone.
+    /// Moves the offsets of these topics, and all others that are misplaced, to the names that the topics have now. Removes those
+    /// of topics that are gone for good. An offset without a topic id is matched by name alone.
     pub(super) fn follow_topics(&mut self, topics: &[DeletedTopic], effects: &mut Effects) {
         let image = self.cluster.image();
         let mut removed = BTreeSet::new();
         let mut moved = BTreeMap::new();
-        for topic in topics {
+        let mut awaits_marker = false;
+        for topic in topics.iter().chain(&self.misplaced_topics(&image)) {
             let hidden = hidden_name(topic.id);
             let present = match image.topic(topic.id) {
                 Some(back) => Some(StrBytes::from_string(back.name.to_string())),
@@ -45,10 +50,17 @@ impl GroupCoordinatorShard {
                 let former = [&topic.name, &hidden].into_iter().filter(|name| Some(*name) != present.as_ref());
                 for (name, partitions) in former.filter_map(|name| offsets.get_key_value(name)) {
                     for (&partition, offset) in partitions.iter().filter(|(_, it)| !it.is_of_another_topic(topic.id)) {
-                        removed.insert((group_id, name, partition));
+                        if present.is_some() && self.durable.pending().holds(group_id, name, partition) {
+                            awaits_marker = true;
+                        } else {
+                            removed.insert((group_id, name, partition));
+                        }
                         let Some(present) = present.as_ref().filter(|_| is_committed) else { continue };
-                        let newer = self.durable.offsets().get(group_id, present, partition);
-                        if newer.is_none_or(|newer| newer.is_of_another_topic(topic.id)) {
+                        let there = self.durable.offsets().get(group_id, present, partition);
+                        let committed_ms = offset.value.commit_timestamp_ms;
+                        if there.is_none_or(|it| {
+                            it.is_of_another_topic(topic.id) || it.value.commit_timestamp_ms < committed_ms
+                        }) {
                             // Only the record version without an expiration time has a topic id.
                             let value = OffsetCommitValue {
                                 topic_id: topic.id,
@@ -72,12 +84,26 @@ impl GroupCoordinatorShard {
                 value: Some(value),
             }
         }));
+        self.soft.awaits_marker = awaits_marker;
     }
 
-    /// The topics whose offsets are hidden here. One may have come back, or gone for good, while no broker ran this shard.
-    pub(super) fn hidden_topics(&self) -> Vec<DeletedTopic> {
-        let names = self.durable.offsets().iter().flat_map(|(_, offsets)| offsets.keys());
-        let ids = BTreeSet::from_iter(names.filter_map(|name| hidden_topic(name)));
-        ids.into_iter().map(|id| DeletedTopic { name: hidden_name(id), id }).collect()
+    /// The topics with offsets under a name that they no longer have: a transaction was open, or no broker ran this shard when
+    /// the topic was deleted, came back, or went for good.
+    fn misplaced_topics(&self, image: &MetadataImage) -> Vec<DeletedTopic> {
+        if image.applied().is_none() {
+            return Vec::new();
+        }
+        let mut misplaced = BTreeSet::new();
+        let groups = self.durable.offsets().iter().chain(self.durable.pending().iter());
+        for (name, offsets) in groups.flat_map(|(_, topics)| topics) {
+            if let Some(id) = hidden_topic(name) {
+                misplaced.extend((!image.undo().hides_topic(id)).then_some((name, id)));
+            } else {
+                let named = image.topic_id(name);
+                let ids = offsets.values().map(|offset| offset.value.topic_id);
+                misplaced.extend(ids.filter(|id| Some(*id) != named && image.keeps_topic(*id)).map(|id| (name, id)));
+            }
+        }
+        misplaced.into_iter().map(|(name, id)| DeletedTopic { name: name.clone(), id }).collect()
     }
 }

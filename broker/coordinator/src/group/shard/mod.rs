@@ -85,6 +85,8 @@ struct SoftState {
     watches: AHashMap<GroupId, epochs::Watch>,
     applications: AHashMap<GroupId, Box<streams::Application>>,
     known_partitions: added_partitions::KnownPartitions,
+    /// Whether an offset of a deleted topic is moved once its transaction has ended.
+    awaits_marker: bool,
     timers: Timers,
     timeline: Timeline,
 }
@@ -173,6 +175,9 @@ impl CoordinatorShard for GroupCoordinatorShard {
 
     fn replay_end_transaction(&mut self, producer: ProducerId, committed: bool) {
         self.durable.replay_end_transaction(producer, committed);
+        if self.soft.awaits_marker {
+            self.soft.timers.schedule(Timer::DeletedTopics, 0);
+        }
     }
 
     fn on_loaded(&mut self, now: Now, effects: &mut Effects) {
@@ -181,9 +186,7 @@ impl CoordinatorShard for GroupCoordinatorShard {
 
     fn on_topics_deleted(&mut self, topics: &[DeletedTopic], effects: &mut Effects) {
         let image = self.cluster.image();
-        let mut hidden = self.hidden_topics();
-        hidden.retain(|it| image.applied().is_some() && !image.undo().hides_topic(it.id));
-        self.follow_topics(&[topics, &hidden].concat(), effects);
+        self.follow_topics(topics, effects);
         self.forget_share_states(|id| !image.keeps_topic(id) && topics.iter().any(|topic| topic.id == id), effects);
     }
 

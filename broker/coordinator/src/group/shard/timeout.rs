@@ -34,6 +34,7 @@ impl GroupCoordinatorShard {
                 // mistake an offset that was just committed for its expired predecessor.
                 Timer::OffsetExpiry if !effects.records.is_empty() => self.put_off_offset_expiry(now),
                 Timer::OffsetExpiry => self.on_offset_expiry(now, effects),
+                Timer::DeletedTopics => return self.follow_topics(&[], effects),
             }
         }
     }

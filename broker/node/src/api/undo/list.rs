@@ -118,7 +118,8 @@ fn listing(image: &MetadataImage, parts: &[&UndoableChange], replicas: &Replicas
             Kind::Offsets { group: group.to_string(), offsets: if has_details { offsets.clone() } else { Vec::new() } },
             0,
         ),
-        Loss::Access => (Kind::Access, 0),
+        // The last two are never listed.
+        Loss::Access | Loss::Returned { .. } | Loss::Outcome { .. } => (Kind::Access, 0),
     };
     Change {
         id: change.id,
@@ -148,7 +149,8 @@ pub(super) fn topic_name<'a>(image: &'a MetadataImage, change: &UndoableChange) 
 pub(super) fn describe(image: &MetadataImage, change: &UndoableChange) -> String {
     let topic = topic_name(image, change).unwrap_or("that is gone");
     match &change.loss {
-        Loss::Topic { .. } => format!("deleted topic {topic}"),
+        Loss::Outcome { producer_id, .. } => format!("ended a transaction of producer {producer_id}"),
+        Loss::Topic { .. } | Loss::Returned { .. } => format!("deleted topic {topic}"),
         Loss::Records { .. } => format!("trimmed topic {topic}"),
         Loss::Retention { topic_id, .. } => {
             let former = change.former.iter().filter_map(|record| {

@@ -51,9 +51,10 @@ fn may_undo(call: &PrivateCall, image: &MetadataImage, change: &UndoableChange) 
         Loss::Topic { .. } | Loss::Records { .. } => on_topic(Operation::Delete),
         Loss::Retention { .. } => on_topic(Operation::AlterConfigs),
         Loss::Offsets { group, .. } => call.allows(Operation::Read, Resource::Group(group)),
-        Loss::Time { .. } | Loss::Access => false,
+        Loss::Time { .. } | Loss::Access | Loss::Returned { .. } | Loss::Outcome { .. } => false,
     };
-    call.allows(Operation::Alter, Resource::Cluster) || (change.by.user == call.actor().user && has_right())
+    change.is_listed()
+        && (call.allows(Operation::Alter, Resource::Cluster) || (change.by.user == call.actor().user && has_right()))
 }
 
 fn check_revert(call: &PrivateCall, change: &UndoableChange, placement: &Placement) -> Result<(), Refused> {
