@@ -391,6 +391,25 @@ def test_a_disk_that_needs_room_gives_up_hidden_records_and_undo_says_so(site):
     assert "10 of its records have been removed" in cluster.attempt("undo", change_of(cluster, "trimmed")["id"])[1]
 
 
+@pytest.mark.parametrize("is_stopped", [False, True], ids=["while it runs", "after it has stopped"])
+def test_an_undo_shows_no_record_that_a_crowded_follower_has_given_up(site, is_stopped):
+    cluster = site.start(nodes=3, settings=NO_BUCKET, by_node={3: {"undo.max.disk.percent": 0}})
+    admin = AdminClient(cluster.config())
+    results(admin.create_topics([NewTopic("orders", 1, replica_assignment=[[1, 3, 2]])]))
+    cluster.write("orders", values("order", 10))
+    eventually(lambda: b"order-9" in cluster.nodes[3].segments("orders"))
+    cluster.weir("topic", "trim", "orders", "--before", 10)
+    eventually(lambda: b"order-9" not in cluster.nodes[3].segments("orders"))
+    if is_stopped:
+        eventually(lambda: not on_disk(cluster, b"order-9"))
+        cluster.nodes[3].stop()
+
+    status, said = cluster.attempt("undo", change_of(cluster, "orders")["id"])
+    assert status == 0 and "with 0 records" in said and "10 of its records have been removed" in said
+    cluster.settle()
+    assert start_of(cluster, "orders") == 10
+
+
 def test_the_purges_of_kafka_streams_are_not_kept(site):
     cluster = site.start(settings=NO_BUCKET)
     topic = cluster.create("shop-orders-repartition")

@@ -10,8 +10,8 @@
 //!
 //! A disk that fills removes hidden records by itself (`storage/manager/hidden.rs`).
 //!
-//! One task does the rest, after each change of the list and with each check of retention. It keeps no state but the clock's,
-//! so any step that fails is repeated by the next round.
+//! One task does the rest, after each change of the list and with each check of retention. It stores nothing, and any step that
+//! fails is repeated by the next round.
 //!
 //! | file | owns |
 //! |---|---|
@@ -37,7 +37,7 @@ use weir_storage::manager::HiddenFolder;
 
 use crate::broker::Broker;
 
-pub(crate) use starts::{hide, new_start};
+pub(crate) use starts::{hide, new_start, remove_records};
 pub use stored::{ask_all, stored};
 
 /// The time until a round that has left work undone is repeated.
@@ -50,6 +50,7 @@ pub async fn run(broker: Arc<Broker>) {
     agreement::watch(&broker.administration, wake.clone());
     let interval = Duration::from_millis(broker.settings().get(key!("log.retention.check.interval.ms")));
     let mut checked = Instant::now();
+    let mut unreleased = starts::Unreleased::default();
     loop {
         let is_settled = agreement::settle(&broker).await;
         let image = broker.image();
@@ -63,11 +64,16 @@ pub async fn run(broker: Arc<Broker>) {
                     pause.min(Duration::from_millis(until_ms.saturating_sub(now_ms).max(0).cast_unsigned()).max(RETRY));
             }
         }
-        starts::release(&broker, &image).await;
         // An operator shortens a retention to make room, and hidden records are the first to go.
         let is_urgent = image.undo().changes().next().is_some() && broker.logs.has_crowded_directory();
         let interval = if is_urgent { interval.min(10 * RETRY) } else { interval };
-        if checked.elapsed() >= interval {
+        let is_due = checked.elapsed() >= interval;
+        if is_due {
+            // A replica may have moved here, or started over.
+            unreleased = starts::Unreleased::default();
+        }
+        unreleased.release(&broker, &image).await;
+        if is_due {
             checked = Instant::now();
             starts::hide_expired(&broker, &image).await;
         }

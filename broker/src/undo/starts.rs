@@ -1,10 +1,11 @@
 //! The two starts of the partitions that this broker leads: it hides records, and releases those whose deletion is final.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use weir_config::in_metadata::visible_log_config;
 use weir_controller::decide::{NewStart, Stamp, UndoRequest};
-use weir_controller::image::MetadataImage;
+use weir_controller::image::{MetadataImage, UndoImage};
 use weir_controller::record::VisibleStart;
 use weir_private::undo::ChangeId;
 use weir_protocol::error_code::ErrorCode;
@@ -13,7 +14,7 @@ use weir_storage::log::Log;
 
 use crate::broker::Broker;
 use crate::durability::tiering::{WholeLog, on_disk};
-use crate::partition::{Partition, PartitionError};
+use crate::partition::{Partition, PartitionError, PartitionKey};
 
 /// The request to hide the records of a partition below `before`, which are committed. Its offsets may be none.
 pub(crate) fn new_start(partition: &Partition, before: Offset) -> Result<NewStart, PartitionError> {
@@ -67,35 +68,78 @@ pub(super) async fn hide_expired(broker: &Broker, image: &MetadataImage) {
     }
 }
 
-/// Raises the stored starts past the hidden records that no change can bring back. The followers learn them from their leader.
-pub(super) async fn release(broker: &Broker, image: &MetadataImage) {
-    for ((topic_id, index), visible) in Vec::from_iter(image.undo().visible_starts()) {
-        let Some(partition) = broker.partitions.get(topic_id, index) else { continue };
-        let Some(log) = partition.opened_log().map(|log| Arc::clone(&log)) else { continue };
-        // The log may hide more than `image` knows, and that is not final.
-        let kept =
-            image.undo().first_kept(topic_id, index).map_or(visible.offset, |(first, _)| first.min(visible.offset));
-        // Uploads make room in a tiered log. If they are stuck, only its deletion does.
-        let is_stuck = partition.is_tiered()
-            && log.context().is_tight()
-            && partition.pointer().is_none_or(|pointer| pointer.end.offset < log.hidden_end());
-        let kept = if is_stuck { visible.offset } else { kept };
-        follow_lost_end(broker, &partition, &log, visible).await;
-        let before = kept.min(log.hidden_end()).min(log.high_watermark());
-        if before <= partition.log_start(log.log_start_offset())
-            || partition.check_leadership(LeaderEpoch::NONE).is_err()
-        {
-            continue;
-        }
+/// The partitions whose replicas on this broker may still store hidden records. A visible start stays for its topic's life, and
+/// most have no such records. The default has yet to look at all of them.
+#[derive(Default)]
+pub(super) struct Unreleased {
+    seen: UndoImage,
+    partitions: BTreeSet<PartitionKey>,
+}
 
-        if partition.is_tiered() || partition.pointer().is_some() {
-            let Some(tiering) = broker.durability.tiering() else { continue };
-            if tiering.commit_start(&partition, before).await.is_err() {
+impl Unreleased {
+    /// Raises the stored starts past the hidden records that no change can bring back, and reports the records that a change
+    /// could bring back and a replica has removed. The followers learn the starts from their leader.
+    pub(super) async fn release(&mut self, broker: &Broker, image: &MetadataImage) {
+        self.partitions.extend(self.seen.starts_changed_in(image.undo()));
+        self.seen = image.undo().clone();
+        let mut given_up = Vec::new();
+        for key @ (topic_id, index) in std::mem::take(&mut self.partitions) {
+            let Some(visible) = image.undo().visible_start(topic_id, index) else { continue };
+            let Some(partition) = broker.partitions.get(topic_id, index) else { continue };
+            let Some(log) = partition.opened_log().map(|log| Arc::clone(&log)) else {
+                self.partitions.insert(key);
                 continue;
+            };
+            let first_kept = image.undo().first_kept(topic_id, index).map(|(first, _)| first);
+            let stored = partition.log_start(log.log_start_offset());
+            let is_given_up = first_kept.is_some_and(|first| first < stored);
+            given_up.extend(is_given_up.then_some((topic_id, index, stored)));
+            if is_given_up || stored < visible.offset {
+                self.partitions.insert(key);
+                release_one(broker, &partition, &log, visible, first_kept).await;
             }
         }
-        on_disk(move || partition.delete_records(before)).await;
+        if !given_up.is_empty() {
+            let _ = broker.administration.submit(UndoRequest::GivenUp(given_up)).await;
+        }
     }
+}
+
+async fn release_one(
+    broker: &Broker,
+    partition: &Arc<Partition>,
+    log: &Log,
+    visible: VisibleStart,
+    first_kept: Option<Offset>,
+) {
+    // Uploads make room in a tiered log. If they are stuck, only its deletion does.
+    let is_stuck = partition.is_tiered()
+        && log.context().is_tight()
+        && partition.pointer().is_none_or(|pointer| pointer.end.offset < log.hidden_end());
+    // The log may hide more than `visible`, and that is not final.
+    let kept = first_kept.filter(|_| !is_stuck).map_or(visible.offset, |first| first.min(visible.offset));
+    follow_lost_end(broker, partition, log, visible).await;
+    let before = kept.min(log.hidden_end()).min(log.high_watermark());
+    if before > partition.log_start(log.log_start_offset()) && partition.check_leadership(LeaderEpoch::NONE).is_ok() {
+        let _ = remove_records(broker, partition, before).await;
+    }
+}
+
+/// Deletes the records below `before` for good, in a partition that this broker leads. If the log is in the bucket too, the
+/// controller commits its start first.
+pub(crate) async fn remove_records(
+    broker: &Broker,
+    partition: &Arc<Partition>,
+    before: Offset,
+) -> Result<(), PartitionError> {
+    if partition.is_tiered() || partition.pointer().is_some() {
+        let tiering = broker.durability.tiering().ok_or(ErrorCode::KafkaStorageError)?;
+        tiering.commit_start(partition, before).await?;
+    }
+    let own = partition.clone();
+    on_disk(move || own.delete_records(before)).await.ok_or(ErrorCode::KafkaStorageError)??;
+    broker.queues.on_trim(partition, before);
+    Ok(())
 }
 
 /// Lowers the visible start of a log that has lost its end and continued below that start, as after an unclean election. Only

@@ -98,7 +98,8 @@ impl UndoImage {
 
     /// The first offset of a partition that an undo can bring back, and the time since when it is hidden.
     pub fn first_kept(&self, topic_id: TopicId, partition: PartitionIndex) -> Option<(Offset, i64)> {
-        self.of_topic(topic_id).filter_map(|change| Some((change.hidden_in(partition)?.start, change.at_ms))).min()
+        let hidden = self.of_topic(topic_id).filter_map(|change| Some((change.hidden_in(partition)?, change.at_ms)));
+        hidden.filter(|(offsets, _)| !offsets.is_empty()).map(|(offsets, at_ms)| (offsets.start, at_ms)).min()
     }
 
     /// The newest change by which records of a topic expire earlier.
@@ -152,7 +153,7 @@ impl UndoImage {
     }
 
     /// The partitions whose visible start differs in `later`.
-    pub(super) fn starts_changed_in<'a>(&'a self, later: &'a Self) -> impl Iterator<Item = Key> {
+    pub fn starts_changed_in<'a>(&'a self, later: &'a Self) -> impl Iterator<Item = Key> {
         self.starts.diff(&later.starts).map(|item| match item {
             DiffItem::Add(key, _) | DiffItem::Remove(key, _) | DiffItem::Update { new: (key, _), .. } => *key,
         })

@@ -73,6 +73,8 @@ pub enum Loss {
         topic_id: TopicId,
         /// The hidden offsets of each partition.
         ranges: BTreeMap<PartitionIndex, Range<Offset>>,
+        /// The number of offsets that `ranges` have lost, because a replica has removed their records.
+        removed: u64,
         /// The change of a retention or of the clock by which they have expired. `None` for a trim.
         part_of: Option<ChangeId>,
     },
@@ -133,7 +135,7 @@ impl UndoableChange {
         if let Loss::Records { part_of, .. } = self.loss { part_of } else { None }
     }
 
-    /// The offsets that it hides in a partition of its topic.
+    /// The offsets that it hides in a partition of its topic. They are none once a replica has removed their records.
     pub fn hidden_in(&self, partition: PartitionIndex) -> Option<&Range<Offset>> {
         if let Loss::Records { ranges, .. } = &self.loss { ranges.get(&partition) } else { None }
     }

@@ -186,6 +186,23 @@ fn a_topic_that_is_trimmed_all_the_time_keeps_its_last_twenty_trims() {
     assert_eq!(cluster.image.undo().first_kept(ORDERS, FIRST).unwrap().0, Offset(5));
 }
 
+#[test]
+fn no_undo_shows_the_records_that_a_replica_has_given_up() {
+    let mut cluster = cluster();
+    hide(&mut cluster, 0, None, 60).unwrap();
+    hide(&mut cluster, 0, None, 80).unwrap();
+    for _ in 0..2 {
+        ask(&mut cluster, UndoRequest::GivenUp(vec![(ORDERS, FIRST, Offset(70))])).unwrap();
+    }
+    assert_eq!(cluster.image.undo().first_kept(ORDERS, FIRST).unwrap().0, Offset(70));
+    for (id, count) in [(2, 10), (1, 60)] {
+        let change = cluster.image.undo().change(id).unwrap();
+        assert!(matches!(change.loss, Loss::Records { removed, .. } if removed == count));
+        ask(&mut cluster, UndoRequest::Revert(id, Placement::AsBefore)).unwrap();
+        assert_eq!(start(&cluster.image), 70);
+    }
+}
+
 #[derive(Clone, Debug)]
 enum Step {
     Trim(i64),

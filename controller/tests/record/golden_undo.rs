@@ -46,8 +46,8 @@ fn each_kind_of_change_and_its_end() {
             r#"{"Outcome":{"producer_id":2,"deletion":6,"committed":true}}"#.to_owned(),
         ),
         (
-            Loss::Records { topic_id: id(1), ranges, part_of: Some(6) },
-            format!(r#"{{"Records":{{{topic},"ranges":{{"0":{{"start":1,"end":5}}}},"part_of":6}}}}"#),
+            Loss::Records { topic_id: id(1), ranges, removed: 2, part_of: Some(6) },
+            format!(r#"{{"Records":{{{topic},"ranges":{{"0":{{"start":1,"end":5}}}},"removed":2,"part_of":6}}}}"#),
         ),
         (
             Loss::Retention { topic_id: None, before: RETENTION },

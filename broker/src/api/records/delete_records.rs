@@ -34,8 +34,6 @@ const OWN_WRITE_PATIENCE: Duration = Duration::from_secs(5);
 struct Pending {
     partition: Arc<Partition>,
     before: Offset,
-    /// Whether the controller has yet to commit that start. Nothing is deleted before it has.
-    is_tiered: bool,
     /// Topic and partition index of its answer in the response.
     place: (usize, usize),
 }
@@ -75,14 +73,9 @@ pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispa
                     }
                     return Ok(low);
                 }
-
-                let is_tiered = partition.is_tiered() || partition.pointer().is_some();
-                if !is_tiered {
-                    delete(&call, &partition, before)?;
-                }
                 let low = low_watermark(&call, &partition)?;
                 if low < before {
-                    pending.push(Pending { partition, before, is_tiered, place: (at_topic, at_part) });
+                    pending.push(Pending { partition, before, place: (at_topic, at_part) });
                 }
                 Ok(low)
             });
@@ -106,11 +99,11 @@ pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispa
                 *result = answer(result.partition_index, Err(code.into()));
             }
         }
-        let commit = async |pending: &Pending| delete_tiered(&call, pending, own_deadline).await;
-        let committed = by_partition::join(&mut pending, |it| it.partition.key(), commit).await;
-        for (Pending { partition, before, place: (topic, part), .. }, committed) in pending.into_iter().zip(committed) {
+        let remove_one = async |pending: &Pending| remove(&call, pending, own_deadline).await;
+        let removed = by_partition::join(&mut pending, |it| it.partition.key(), remove_one).await;
+        for (Pending { partition, before, place: (topic, part) }, removed) in pending.into_iter().zip(removed) {
             let result = &mut response.topics[topic].partitions[part];
-            let deleted = match committed {
+            let deleted = match removed {
                 Ok(()) => deleted_for_good(&call, &partition, before, own_deadline, deadline).await,
                 Err(error) => Err(error),
             };
@@ -128,18 +121,9 @@ async fn hide(call: &Call, trim: &Trim, deadline: Instant) -> Result<(), ErrorCo
     Ok(())
 }
 
-/// Has the controller commit the start of a tiered log, and then deletes the records on this broker.
-async fn delete_tiered(call: &Call, pending: &Pending, deadline: Instant) -> Result<(), PartitionError> {
-    let Pending { partition, before, is_tiered: true, .. } = pending else { return Ok(()) };
-    let tiering = call.node.durability.tiering().ok_or(ErrorCode::KafkaStorageError)?;
-    timeout_at(deadline, tiering.commit_start(partition, *before)).await.map_err(|_| ErrorCode::RequestTimedOut)??;
-    delete(call, partition, *before)
-}
-
-fn delete(call: &Call, partition: &Arc<Partition>, before: Offset) -> Result<(), PartitionError> {
-    partition.delete_records(before)?;
-    call.node.queues.on_trim(partition, before);
-    Ok(())
+async fn remove(call: &Call, pending: &Pending, deadline: Instant) -> Result<(), PartitionError> {
+    let removed = undo::remove_records(&call.node, &pending.partition, pending.before);
+    timeout_at(deadline, removed).await.map_err(|_| ErrorCode::RequestTimedOut)?
 }
 
 /// Returns the partition, and the offset that all replicas have to reach.

@@ -62,7 +62,7 @@ pub(super) fn decide(
     let earlier = image.undo().of_topic(topic_id).rfind(|it| matches!(it.loss, Loss::Records { .. }));
     let continued = earlier.filter(|it| it.part_of() == part_of && (part_of.is_some() || is_same_trim(it)));
     let mut change = continued.map(|it| UndoableChange::clone(it)).unwrap_or_else(|| {
-        let loss = Loss::Records { topic_id, ranges: BTreeMap::new(), part_of };
+        let loss = Loss::Records { topic_id, ranges: BTreeMap::new(), removed: 0, part_of };
         let change = stamp.on(image.undo().next_id(), loss, Vec::new());
         UndoableChange { until_ms: cause.map_or(change.until_ms, |cause| cause.until_ms), ..change }
     });
@@ -74,6 +74,26 @@ pub(super) fn decide(
     }
     records.push(change.into());
     Ok(records)
+}
+
+/// Takes the records below these stored starts out of their changes. All replicas take over the start of the one that leads, so
+/// an undo must not show a record that any of them lacks.
+pub(super) fn give_up(image: &MetadataImage, starts: &[(TopicId, PartitionIndex, Offset)]) -> Vec<MetadataRecord> {
+    let mut changed = BTreeMap::new();
+    for &(topic_id, partition, stored) in starts {
+        for change in image.undo().of_topic(topic_id) {
+            if change.hidden_in(partition).is_some_and(|hidden| hidden.start < stored.min(hidden.end))
+                && let Loss::Records { ranges, removed, .. } =
+                    &mut changed.entry(change.id).or_insert_with(|| UndoableChange::clone(change)).loss
+                && let Some(hidden) = ranges.get_mut(&partition)
+            {
+                let start = stored.clamp(hidden.start, hidden.end);
+                *removed += (start - hidden.start).cast_unsigned();
+                hidden.start = start;
+            }
+        }
+    }
+    changed.into_values().map(MetadataRecord::from).collect()
 }
 
 /// The other changes that hide records in a partition of `change`.
@@ -95,7 +115,7 @@ pub(super) fn in_front_of<'a>(image: &'a MetadataImage, change: &'a UndoableChan
 
 /// The records that show the records of `change` again. Its parts come the newest first.
 pub(super) fn revert(image: &MetadataImage, change: &UndoableChange) -> Result<Vec<MetadataRecord>, ApiError> {
-    let Loss::Records { topic_id, ref ranges, part_of } = change.loss else { return Ok(Vec::new()) };
+    let Loss::Records { topic_id, ref ranges, part_of, .. } = change.loss else { return Ok(Vec::new()) };
     let is_other = |other: &&UndoableChange| part_of.is_none() || other.part_of() != part_of;
     if let Some(later) = in_same_partitions(image, change).filter(is_other).filter(|it| it.id > change.id).last() {
         let id = later.part_of().unwrap_or(later.id);
@@ -103,7 +123,7 @@ pub(super) fn revert(image: &MetadataImage, change: &UndoableChange) -> Result<V
             "Change {id} has deleted later records of the same partitions. Undo that one first."
         )));
     }
-    let lowered = ranges.iter().filter_map(|(&partition, hidden)| {
+    let lowered = ranges.iter().filter(|(_, hidden)| !hidden.is_empty()).filter_map(|(&partition, hidden)| {
         let present = image.undo().visible_start(topic_id, partition)?;
         let start = VisibleStart { offset: hidden.start.min(present.offset), ..present };
         Some(VisibleStartRecord { topic_id, partition, start }.into())

@@ -109,6 +109,8 @@ pub enum UndoRequest {
         /// The offset of the first new record.
         offset: Offset,
     },
+    /// Notes the stored starts of replicas that have removed hidden records. No undo shows those again.
+    GivenUp(Vec<(TopicId, PartitionIndex, Offset)>),
     /// Notes a loss of offsets or of time, or the outcome of a transaction. No record of the metadata shows these.
     Note(Stamp, Loss),
     /// Notes the retention that a broker was started with, or that it has left.
@@ -168,6 +170,7 @@ fn records(
                 (leads && former.is_some()).then(|| VisibleStartRecord { topic_id, partition, start }.into()),
             )
         }
+        UndoRequest::GivenUp(starts) => hide::give_up(image, starts),
         UndoRequest::Note(stamp, loss) => {
             // A broker repeats a request whose answer it has not got.
             let is_known = match *loss {

@@ -7,7 +7,7 @@ use weir_broker::api::private_call::PrivateCall;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{ConfigResourceType, Loss, MetadataRecord, UndoableChange};
 use weir_private::undo::{AskStored, Change, ChangeId, Changes, Kind, MAX_LISTED};
-use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId};
+use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId};
 use weir_protocol::ordered::Ordered;
 
 /// The most ACLs, users and quotas that a description names.
@@ -36,6 +36,27 @@ pub(super) async fn changes(
     let replicas = Replicas::ask(call, listed.iter().flatten().filter_map(|change| change.topic_id()).into_set()).await;
     let changes = listed.iter().map(|parts| listing(image, parts, &replicas, id.is_some())).collect();
     Changes { undo_ms: call.node.undo_ms(), changes, omitted }
+}
+
+/// The stored starts of the replicas that have removed records which a change hides.
+pub(super) async fn given_up(
+    call: &PrivateCall,
+    image: &MetadataImage,
+    id: ChangeId,
+) -> Vec<(TopicId, PartitionIndex, Offset)> {
+    let mut hidden = Vec::new();
+    for part in image.undo().changes().filter(|it| it.part_of().unwrap_or(it.id) == id) {
+        if let Loss::Records { topic_id, ranges, .. } = &part.loss {
+            hidden.extend(ranges.iter().map(|(index, offsets)| (*topic_id, *index, offsets.start)));
+        }
+    }
+    let topics = hidden.iter().map(|(topic_id, ..)| *topic_id).into_set();
+    let replicas = Replicas::ask(call, topics).await;
+    let starts = hidden.into_iter().filter_map(|(topic_id, index, first)| {
+        let stored = Offset(replicas.common_start(image, (topic_id, index)));
+        (stored > first).then_some((topic_id, index, stored))
+    });
+    starts.collect()
 }
 
 /// The records that brokers store.
@@ -92,7 +113,8 @@ fn listing(image: &MetadataImage, parts: &[&UndoableChange], replicas: &Replicas
     let mut removed_records = 0;
     let mut brokers = BTreeSet::new();
     for part in parts {
-        if let Loss::Records { topic_id, ranges, .. } = &part.loss {
+        if let Loss::Records { topic_id, ranges, removed, .. } = &part.loss {
+            removed_records += *removed;
             for (&index, hidden) in ranges {
                 let start = hidden.start.get().max(replicas.common_start(image, (*topic_id, index)));
                 let left = replicas.count(image, (*topic_id, index), start..hidden.end.get());

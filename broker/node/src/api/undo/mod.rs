@@ -37,11 +37,20 @@ async fn answer(call: &PrivateCall, command: UndoCommand) -> Outcome<UndoCommand
     let change = image.undo().change(id).filter(|change| may_undo(call, &image, change)).ok_or_else(|| unknown(id))?;
     if let UndoRequest::Revert(_, placement) = &request {
         check_revert(call, change, placement)?;
+        // A replica reports that by itself only at its next check.
+        let starts = list::given_up(call, &image, id).await;
+        if !starts.is_empty() {
+            submit(call, UndoRequest::GivenUp(starts)).await?;
+        }
     }
-    let outcome = call.node.submit(Undoable(call.node.stamp(call.actor()), request)).await?;
-    outcome.map_err(|ApiError { code, message }| message.map_or(code.into(), |message| Refused::new(code, message)))?;
+    submit(call, request).await?;
     call.access().note_change(|| format!("{done} change {id}: {}", list::describe(&image, change)));
     Ok(Changes::default())
+}
+
+async fn submit(call: &PrivateCall, request: UndoRequest) -> Result<(), Refused> {
+    let outcome = call.node.submit(Undoable(call.node.stamp(call.actor()), request)).await?;
+    outcome.map_err(|ApiError { code, message }| message.map_or(code.into(), |message| Refused::new(code, message)))
 }
 
 fn may_undo(call: &PrivateCall, image: &MetadataImage, change: &UndoableChange) -> bool {
