@@ -306,6 +306,36 @@ def test_a_deleted_group_and_a_reset_are_undone(cluster, tool):
     assert committed(cluster, group, topic) == 40
 
 
+def test_a_topic_comes_back_with_the_offsets_of_a_group_that_was_deleted_after_it(cluster):
+    topic, group = cluster.create(unique("orders")), unique("billing")
+    cluster.write(topic, values("order", 100))
+    consume_as(cluster, group, topic, 40)
+    cluster.weir("topic", "delete", topic)
+    # The key of the hidden offset: the group, and 37 bytes that begin with a tilde.
+    eventually(lambda: files_hold(cluster.nodes[1].data.glob("__consumer_offsets-*/*.log"), f"{group}\0%~".encode()))
+    cluster.weir("group", "delete", group)
+    assert group not in cluster.weir("group", "list")
+    restart(cluster)
+
+    undo(cluster, topic)
+    assert committed(cluster, group, topic) == 40
+
+
+def test_a_deleted_groups_offsets_do_not_go_to_a_new_topic_of_the_same_name(cluster):
+    topic, group = cluster.create(unique("orders")), unique("billing")
+    cluster.write(topic, values("former", 100))
+    consume_as(cluster, group, topic, 40)
+    cluster.weir("group", "delete", group)
+    cluster.weir("topic", "delete", topic)
+    cluster.create(topic)
+    status, said = cluster.attempt("undo", change_of(cluster, group)["id"])
+    assert status == 1 and "Undo or purge that first" in said
+
+    undo(cluster, topic, "--as", f"{topic}-before")
+    undo(cluster, group)
+    assert (committed(cluster, group, f"{topic}-before"), committed(cluster, group, topic)) == (40, OFFSET_INVALID)
+
+
 def test_purge_removes_the_records_at_once(cluster):
     deleted, trimmed = (cluster.create(unique("people")) for _ in range(2))
     for topic in (deleted, trimmed):

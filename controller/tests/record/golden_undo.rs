@@ -29,7 +29,8 @@ fn change(loss: Loss, former: Vec<MetadataRecord>) -> MetadataRecord {
 fn each_kind_of_change_and_its_end() {
     let topic = r#""topic_id":"01020304-0506-0708-0000-000000000001""#;
     let ranges = [(PartitionIndex(0), Offset(1)..Offset(5))].into();
-    let offsets = vec![GroupOffset { topic: "t".into(), partition: 0, offset: 4, metadata: String::new() }];
+    let offsets =
+        vec![GroupOffset { topic: "t".into(), topic_id: id(1), partition: 0, offset: 4, metadata: String::new() }];
     let next_producer_id = ProducerId(3);
     let epochs = [(PartitionIndex(0), LeaderEpoch(2))].into();
     let losses = [
@@ -56,7 +57,9 @@ fn each_kind_of_change_and_its_end() {
         (Loss::Time { skipped_ms: 5 }, r#"{"Time":{"skipped_ms":5}}"#.to_owned()),
         (
             Loss::Offsets { group: "g".into(), is_reset: true, offsets },
-            r#"{"Offsets":{"group":"g","is_reset":true,"offsets":[{"topic":"t","partition":0,"offset":4,"metadata":""}]}}"#.to_owned(),
+            format!(
+                r#"{{"Offsets":{{"group":"g","is_reset":true,"offsets":[{{"topic":"t",{topic},"partition":0,"offset":4,"metadata":""}}]}}}}"#
+            ),
         ),
         (Loss::Access, r#""Access""#.to_owned()),
     ];

@@ -29,6 +29,8 @@ pub struct Actor {
 pub struct GroupOffset {
     /// The topic.
     pub topic: String,
+    /// The topic's id; nil if the commit had none.
+    pub topic_id: TopicId,
     /// The partition.
     pub partition: i32,
     /// The offset.
@@ -131,7 +133,7 @@ pub enum Kind {
     Offsets {
         /// The group.
         group: String,
-        /// The offsets as they were. Only the answer about one change has them.
+        /// The offsets as they were, in the topics that still exist. Only the answer about one change has them.
         offsets: Vec<GroupOffset>,
     },
     /// ACLs, users, access keys or quotas were deleted.

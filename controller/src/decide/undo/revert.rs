@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use uuid::Uuid;
-use weir_private::undo::Placement;
+use weir_private::undo::{GroupOffset, Placement};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
 
@@ -33,6 +33,13 @@ pub(super) fn decide(
         return Err(refused(format!(
             "Change {} has deleted no topic, so there is none to rename or replace.",
             change.id
+        )));
+    }
+    if let Loss::Offsets { offsets, .. } = &change.loss
+        && let Some(GroupOffset { topic, .. }) = offsets.iter().find(|it| image.undo().hides_topic(it.topic_id))
+    {
+        return Err(refused(format!(
+            "The group had offsets in topic {topic}, which is deleted. Undo or purge that first."
         )));
     }
     let topic =

@@ -30,6 +30,7 @@ impl GroupCoordinator {
             let lost = offsets.filter(|(topic, partition, value)| is_lost(topic, *partition, value.offset));
             Vec::from_iter(lost.map(|(topic, partition, value)| GroupOffset {
                 topic: topic.to_string(),
+                topic_id: value.topic_id,
                 partition,
                 offset: value.offset,
                 metadata: value.metadata.to_string(),

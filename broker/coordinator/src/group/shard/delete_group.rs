@@ -1,8 +1,11 @@
 //! DeleteGroups v0–v3, for one group: removes the group and its offsets, if it has no members.
+//!
+//! Its offsets in a deleted topic belong to that deletion. They stay, and come back with the topic.
 
 use thiserror::Error;
 use weir_protocol::error_code::ErrorCode;
 
+use super::deleted_topics::hidden_topic;
 use super::{Effects, Group, GroupCoordinatorShard, Now, Timer};
 use crate::group::ids::GroupId;
 use crate::group::record::CoordinatorRecord;
@@ -50,7 +53,7 @@ impl GroupCoordinatorShard {
         for (topic, offsets) in self.durable.offsets().of_group(&group_id).into_iter().flatten() {
             partitions.extend(offsets.keys().map(|partition| (topic.clone(), *partition)));
         }
-        for (topic, partition) in partitions {
+        for (topic, partition) in partitions.into_iter().filter(|(topic, _)| hidden_topic(topic).is_none()) {
             effects.records.push(CoordinatorRecord::offset_tombstone(&group_id, &topic, partition));
         }
         effects.records.extend(self.group_tombstones(&group_id));

@@ -69,12 +69,12 @@ impl GroupCoordinatorShard {
                 return unstable(*partition);
             }
             let offset = self.durable.offsets().get(group_id, &topic.name, *partition);
-            let offset = offset.filter(|offset| !has_outlived_its_topic(image, &topic.name, offset));
+            let offset = offset.filter(|offset| exists && !has_outlived_its_topic(image, &topic.name, offset));
             // The topic may be back a moment before its offsets are.
             let hidden =
                 || self.durable.offsets().get(group_id, &hidden_name(image.topic_id(&topic.name)?), *partition);
             let offset = offset.or_else(hidden);
-            match offset.filter(|offset| exists && !offset.is_of_another_topic(topic.topic_id)) {
+            match offset.filter(|offset| !offset.is_of_another_topic(topic.topic_id)) {
                 None if begins_at_0(*partition) => answer(*partition, None).with_committed_offset(0),
                 offset => answer(*partition, offset),
             }

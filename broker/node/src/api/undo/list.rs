@@ -6,7 +6,7 @@ use std::ops::Range;
 use weir_broker::api::private_call::PrivateCall;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{ConfigResourceType, Loss, MetadataRecord, UndoableChange};
-use weir_private::undo::{AskStored, Change, ChangeId, Changes, Kind, MAX_LISTED};
+use weir_private::undo::{AskStored, Change, ChangeId, Changes, GroupOffset, Kind, MAX_LISTED};
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId};
 use weir_protocol::ordered::Ordered;
 
@@ -137,7 +137,10 @@ fn listing(image: &MetadataImage, parts: &[&UndoableChange], replicas: &Replicas
         Loss::Retention { .. } => (Kind::Retention, 0),
         Loss::Time { skipped_ms } => (Kind::Clock, *skipped_ms),
         Loss::Offsets { group, offsets, .. } => (
-            Kind::Offsets { group: group.to_string(), offsets: if has_details { offsets.clone() } else { Vec::new() } },
+            Kind::Offsets {
+                group: group.to_string(),
+                offsets: if has_details { to_commit(image, offsets) } else { Vec::new() },
+            },
             0,
         ),
         // The last two are never listed.
@@ -155,6 +158,19 @@ fn listing(image: &MetadataImage, parts: &[&UndoableChange], replicas: &Replicas
         silent_brokers: brokers.intersection(&replicas.silent).map(|id| id.get()).collect(),
         kind,
     }
+}
+
+/// The offsets under the names that their topics have now. In a new topic of the same name they would skip records. There are
+/// none while one of the topics is hidden, because the controller then rejects the undo.
+fn to_commit(image: &MetadataImage, offsets: &[GroupOffset]) -> Vec<GroupOffset> {
+    if offsets.iter().any(|offset| image.undo().hides_topic(offset.topic_id)) {
+        return Vec::new();
+    }
+    let present = offsets.iter().filter_map(|offset| {
+        let topic_id = if offset.topic_id.is_nil() { image.topic_id(&offset.topic)? } else { offset.topic_id };
+        Some(GroupOffset { topic: image.topic(topic_id)?.name.to_string(), ..offset.clone() })
+    });
+    present.collect()
 }
 
 /// The present name of a change's topic, or the last one.
