@@ -306,6 +306,18 @@ def test_a_deleted_group_and_a_reset_are_undone(cluster, tool):
     assert committed(cluster, group, topic) == 40
 
 
+def test_the_commits_of_a_consumer_that_assigns_its_partitions_are_no_resets(cluster):
+    topic, group = cluster.create(unique("orders")), unique("billing")
+    cluster.write(topic, values("order", 100))
+    consume_as(cluster, group, topic, 40)
+    with closing(cluster.consumer(group)) as consumer:
+        consumer.assign([TopicPartition(topic, 0)])
+        consumer.commit(consumer.consume(10, PATIENCE_S)[-1], asynchronous=False)
+        # Without a leader epoch, as Flink commits.
+        consumer.commit(offsets=[TopicPartition(topic, 0, 60)], asynchronous=False)
+    assert committed(cluster, group, topic) == 60 and change_of(cluster, group) is None
+
+
 def test_a_topic_comes_back_with_the_offsets_of_a_group_that_was_deleted_after_it(cluster):
     topic, group = cluster.create(unique("orders")), unique("billing")
     cluster.write(topic, values("order", 100))

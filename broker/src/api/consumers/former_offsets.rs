@@ -1,7 +1,11 @@
 //! Keeps the offsets that a request deletes or resets, so that it can be undone.
 //!
 //! The request is carried out first and in its order. Its answer waits a moment for the controller.
+//!
+//! A consumer that assigns partitions to itself sends the same request as an administrator who resets a group. So a commit counts as
+//! a reset only if it replaces a member's offset and has no leader epoch: a consumer takes that from the last record that it has read.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::timeout;
@@ -17,9 +21,14 @@ use crate::net::Dispatch;
 
 /// Time for which an answer waits for the controller.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// A client's resets of one group within this time are one change. A consumer that assigns partitions to itself commits as an
-/// administrator does.
-const SAME_RESET_MS: u64 = 600_000;
+
+/// The parts of a request that have succeeded.
+pub(super) enum Done<'a> {
+    /// Whole groups.
+    Groups(BTreeSet<&'a str>),
+    /// Topics and partitions of its one group.
+    Partitions(BTreeSet<(&'a str, i32)>),
+}
 
 /// The offsets of groups before a request.
 pub(super) struct FormerOffsets {
@@ -37,37 +46,32 @@ impl FormerOffsets {
         is_lost: impl Fn(&str, i32, i64) -> bool,
     ) -> Self {
         let read = |group: &str| (group.to_owned(), call.node.groups.offsets_to_keep(group, is_reset, &is_lost));
-        let mut groups = Vec::from_iter(groups.into_iter().map(read).filter(|(_, offsets)| !offsets.is_empty()));
+        let groups = Vec::from_iter(groups.into_iter().map(read).filter(|(_, offsets)| !offsets.is_empty()));
         let stamp = if groups.is_empty() { None } else { call.stamp() };
-        if let Some(stamp) = stamp.as_ref().filter(|_| is_reset) {
-            let image = call.image();
-            let recent = image.undo().changes().rev().take_while(|it| it.at_ms.abs_diff(stamp.at_ms) < SAME_RESET_MS);
-            for change in recent.filter(|change| change.by == stamp.by) {
-                let Loss::Offsets { group, is_reset: true, offsets: kept } = &change.loss else { continue };
-                for (_, offsets) in groups.iter_mut().filter(|(name, _)| *name == **group) {
-                    offsets
-                        .retain(|it| !kept.iter().any(|kept| kept.partition == it.partition && kept.topic == it.topic));
-                }
-            }
-        }
         Self { stamp, groups, is_reset }
     }
 
-    /// Sends the answer, after the offsets that it says are gone have been kept.
+    /// Sends the answer once the offsets are kept that the request has deleted or replaced. `done` reads those from the answer.
     pub(super) fn send<M: Answer + Send + 'static>(
         self,
         call: Call,
         reply: Reply<M>,
-        is_gone: impl Fn(&M, &str, &GroupOffset) -> bool + 'static,
+        done: fn(&M) -> Done<'_>,
     ) -> Dispatch {
         let Self { stamp: Some(stamp), groups, is_reset } = self else { return send(call, reply) };
         call.later(async move |call| {
             let response = reply.await;
+            let gone = done(&response);
             let notes = groups.into_iter().filter_map(|(group, mut offsets)| {
-                offsets.retain(|offset| is_gone(&response, &group, offset));
+                offsets.retain(|offset| match &gone {
+                    Done::Groups(groups) => groups.contains(group.as_str()),
+                    Done::Partitions(partitions) => partitions.contains(&(offset.topic.as_str(), offset.partition)),
+                });
                 let loss = (!offsets.is_empty()).then(|| Loss::Offsets { group: group.into(), is_reset, offsets })?;
                 Some(call.node.administration.submit(UndoRequest::Note(stamp.clone(), loss)))
             });
+            let notes = Vec::from_iter(notes);
+            drop(gone);
             let _ = timeout(PATIENCE, futures_util::future::join_all(notes)).await;
             response
         })

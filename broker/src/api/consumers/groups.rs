@@ -20,7 +20,7 @@ use weir_protocol::messages::{
     SyncGroupResponse,
 };
 
-use super::former_offsets::FormerOffsets;
+use super::former_offsets::{Done, FormerOffsets};
 use crate::api::call::Call;
 use crate::api::limiting::TOO_MANY_GROUPS;
 use crate::net::Dispatch;
@@ -104,9 +104,11 @@ pub(in crate::api) fn delete_groups(call: Call, mut request: DeleteGroupsRequest
         response.results.extend(denied.into_iter().map(refuse));
         response
     });
-    former.send(call, reply, |response, group, _| {
-        response.results.iter().any(|it| it.error_code == 0 && it.group_id.as_str() == group)
-    })
+    former.send(call, reply, deleted_groups)
+}
+
+fn deleted_groups(response: &DeleteGroupsResponse) -> Done<'_> {
+    Done::Groups(response.results.iter().filter(|it| it.error_code == 0).map(|it| it.group_id.as_str()).collect())
 }
 
 /// Removes the groups on which the client may not perform `operation`.

@@ -13,7 +13,7 @@ use weir_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
 use weir_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use weir_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
-use super::former_offsets::FormerOffsets;
+use super::former_offsets::{Done, FormerOffsets};
 use super::groups::{send, with_context};
 use crate::api::call::Call;
 use crate::api::wire::topic_name;
@@ -47,18 +47,20 @@ pub(in crate::api) fn handle(call: Call, mut request: OffsetCommitRequest) -> Di
     let reply = with_context(&call, |context| call.node.groups.offset_commit(context, &request));
     let reply = reply.map(|committed| joined(refused, committed));
     let Some(former) = former else { return send(call, reply) };
-    former.send(call, reply, |response, _, offset| {
-        let topics = response.topics.iter().filter(|topic| topic.name.as_str() == offset.topic);
-        topics
-            .flat_map(|topic| &topic.partitions)
-            .any(|it| it.error_code == 0 && it.partition_index == offset.partition)
-    })
+    former.send(call, reply, done)
 }
 
-/// Whether the commit comes from no member, and from no link.
+fn done(response: &OffsetCommitResponse) -> Done<'_> {
+    let partitions = response.topics.iter().flat_map(|it| repeat(it.name.as_str()).zip(&it.partitions));
+    let succeeded = partitions.filter(|(_, it)| it.error_code == 0);
+    Done::Partitions(succeeded.map(|(topic, it)| (topic, it.partition_index)).collect())
+}
+
+/// Whether the commit comes from no member and from no link, and has no leader epoch.
 fn is_reset(request: &OffsetCommitRequest) -> bool {
     request.generation_id_or_member_epoch < 0
         && request.topics.iter().all(|topic| !topic.unknown_tagged_fields.contains_key(&COPIED_OFFSETS_TAG))
+        && request.topics.iter().flat_map(|topic| &topic.partitions).all(|it| it.committed_leader_epoch < 0)
 }
 
 /// Removes from the request what the coordinator is not asked for; everything, unless the request is `authorised`

@@ -1,6 +1,8 @@
 //! OffsetDelete (47): refuses topics that the client may not read, and topics and partitions that do not exist. Passes
 //! the others to the group coordinator, which is always asked, because an error about the group takes precedence.
 
+use std::iter::repeat;
+
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
@@ -8,7 +10,7 @@ use weir_protocol::messages::offset_delete_request::OffsetDeleteRequestTopic;
 use weir_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use weir_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
-use super::former_offsets::FormerOffsets;
+use super::former_offsets::{Done, FormerOffsets};
 use crate::api::call::Call;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
@@ -33,12 +35,13 @@ pub(in crate::api) fn handle(call: Call, mut request: OffsetDeleteRequest) -> Di
         }
         response
     });
-    former.send(call, reply, |response, _, offset| {
-        let topics = response.topics.iter().filter(|topic| topic.name.as_str() == offset.topic);
-        topics
-            .flat_map(|topic| &topic.partitions)
-            .any(|it| it.error_code == 0 && it.partition_index == offset.partition)
-    })
+    former.send(call, reply, done)
+}
+
+fn done(response: &OffsetDeleteResponse) -> Done<'_> {
+    let partitions = response.topics.iter().flat_map(|it| repeat(it.name.as_str()).zip(&it.partitions));
+    let succeeded = partitions.filter(|(_, it)| it.error_code == 0);
+    Done::Partitions(succeeded.map(|(topic, it)| (topic, it.partition_index)).collect())
 }
 
 /// Removes the partitions that may not be read or do not exist from `topic`, and returns their refusal.

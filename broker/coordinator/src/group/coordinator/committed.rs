@@ -13,8 +13,8 @@ use crate::group::state::TopicOffsets;
 const GROUPS_AT_ONCE: usize = 100;
 
 impl GroupCoordinator {
-    /// Those offsets of a group that `is_lost`, by topic and partition. With `only_of_members`, none for a group that has never
-    /// had a member, or has one now.
+    /// Returns the offsets of a group that a request deletes or replaces. `is_lost` selects them by topic, partition and offset.
+    /// With `only_of_members`, the group must be empty, and an offset must have been committed before the last member left.
     pub fn offsets_to_keep(
         &self,
         group_id: &str,
@@ -22,12 +22,15 @@ impl GroupCoordinator {
         is_lost: impl Fn(&str, i32, i64) -> bool,
     ) -> Vec<GroupOffset> {
         let read = self.runtime.read(self.runtime.partition_of(group_id), |shard| {
-            let topics =
-                shard.durable().offsets().of_group(group_id).filter(|_| !only_of_members || shard.is_left(group_id));
+            let until_ms = if only_of_members { shard.left_at_ms(group_id) } else { Some(i64::MAX) };
+            let Some(until_ms) = until_ms else { return Vec::new() };
+            let topics = shard.durable().offsets().of_group(group_id);
             let topics = topics.into_iter().flatten().filter(|(topic, _)| hidden_topic(topic).is_none());
             let offsets =
                 topics.flat_map(|(topic, offsets)| offsets.iter().map(move |(index, it)| (topic, *index, &it.value)));
-            let lost = offsets.filter(|(topic, partition, value)| is_lost(topic, *partition, value.offset));
+            let lost = offsets.filter(|(topic, partition, value)| {
+                value.commit_timestamp_ms <= until_ms && is_lost(topic, *partition, value.offset)
+            });
             Vec::from_iter(lost.map(|(topic, partition, value)| GroupOffset {
                 topic: topic.to_string(),
                 topic_id: value.topic_id,

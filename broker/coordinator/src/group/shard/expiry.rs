@@ -133,7 +133,7 @@ impl GroupCoordinatorShard {
 
 /// The earliest start of retention for a group's offsets; `None` keeps all of them. It is the time when the group became empty,
 /// or 0 if that is not known or only the commits count.
-fn retention_from(view: &GroupView<'_>) -> Option<i64> {
+pub(super) fn retention_from(view: &GroupView<'_>) -> Option<i64> {
     if view.protocol_type().is_none() {
         return Some(0);
     }

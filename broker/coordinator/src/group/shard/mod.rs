@@ -236,10 +236,10 @@ impl GroupCoordinatorShard {
         self.durable.group_count() + self.soft.classic.keys().filter(|id| self.durable.group(id).is_none()).count()
     }
 
-    /// Whether the group has had members, and has none now.
-    pub(crate) fn is_left(&self, group_id: &str) -> bool {
-        self.view(group_id)
-            .is_some_and(|view| view.is_empty() && view.protocol_type().is_some_and(|name| !name.is_empty()))
+    /// The time at which the group's last member left. `None` if it has members, or has never had one.
+    pub(crate) fn left_at_ms(&self, group_id: &str) -> Option<i64> {
+        let is_left = |view: &GroupView<'_>| view.is_empty() && view.protocol_type().is_some_and(|it| !it.is_empty());
+        expiry::retention_from(&self.view(group_id).filter(is_left)?)
     }
 
     /// Whether there is a group with this id, in the log or not.
