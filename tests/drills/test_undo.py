@@ -3,7 +3,6 @@
 import os
 import pty
 import subprocess
-import time
 from contextlib import closing
 from pathlib import Path
 
@@ -128,6 +127,14 @@ def committed(cluster, group, topic):
 
 def on_disk(cluster, text):
     return any(files_hold(node.data.glob("*/*.log*"), text) for node in cluster.nodes.values())
+
+
+def until_retention_is_checked(cluster):
+    """A topic with a retention of its own shows that each broker has checked its logs."""
+    witness = cluster.create("witness", {"retention.ms": 1}, partitions=3)
+    for partition in range(3):
+        cluster.write(witness, [b"witness"], partition)
+    eventually(lambda: not on_disk(cluster, b"witness" + b"\0"))
 
 
 def restart(cluster):
@@ -470,11 +477,7 @@ def test_one_brokers_file_deletes_nothing_and_a_change_of_all_is_undone(site):
     cluster.start()
     cluster.weir("partition", "elect")
     cluster.until_health(False, "keep less than those of broker", "log.retention.ms=-1")
-    # A topic with a retention of its own shows that each broker has checked its logs.
-    witness = cluster.create("witness", {"retention.ms": 1}, partitions=3)
-    for partition in range(3):
-        cluster.write(witness, [b"witness"], partition)
-    eventually(lambda: not on_disk(cluster, b"witness" + b"\0"))
+    until_retention_is_checked(cluster)
     assert [cluster.read(topic, partition) for partition in range(3)] == written
 
     cluster.configure({"log.retention.ms": 1})
@@ -518,13 +521,29 @@ def test_one_wrong_clock_of_three_deletes_nothing(site, is_restarted):
     cluster.start()
     cluster.weir("partition", "elect")
     cluster.until_health(False, "ahead of the other brokers' clocks")
-    # Several checks of retention.
-    time.sleep(2)
+    until_retention_is_checked(cluster)
 
     clock("+0")
     cluster.until_health(True)
     assert [cluster.read(topic, partition) for partition in range(3)] == written
     assert change_of(cluster, "deleted")["records"] == 10
+
+
+@needs_faketime
+def test_the_only_running_broker_goes_on_with_its_backups_after_a_step_of_its_clock(site):
+    cluster = site.cluster(nodes=5, settings=UNDO).dedicate_controllers()
+    clock = own_clock(cluster.nodes[4])
+    cluster.start()
+    admin = AdminClient(cluster.config())
+    results(admin.create_topics([NewTopic("orders", 1, replica_assignment=[[4]])]))
+    written = cluster.write("orders", values("order", 10))
+    cluster.nodes[5].stop()
+    site.bucket.until_backups()
+    clock("+8d")
+    eventually(lambda: "the clock is far ahead" in cluster.nodes[4].said())
+
+    site.bucket.until_backups()
+    assert cluster.read("orders") == written and cluster.json("undo") == []
 
 
 @needs_faketime

@@ -105,7 +105,7 @@ impl Administration {
     pub fn stamp(&self, by: Actor) -> Option<Stamp> {
         let undo_ms = self.undo_ms();
         // A wrong clock must make the change final neither at once nor never.
-        let is_outvoted = self.clock.source() == Some(Source::Median) && self.clock.is_wrong();
+        let is_outvoted = self.clock.source() == Some(Source::Median) && self.clock.is_off();
         let trusted_ms = self.clock.trusted_ms();
         let at_ms = if is_outvoted { trusted_ms } else { now_ms().max(trusted_ms) };
         (undo_ms > 0).then(|| Stamp { by, at_ms, until_ms: at_ms.saturating_add(undo_ms) })

@@ -10,7 +10,7 @@ use weir_controller::image::MetadataImage;
 use weir_protocol::clock::now_ms;
 
 /// A wall clock that is this far from the trusted time is wrong. Any time service stays far below that.
-pub(crate) const MAX_ERROR_MS: i64 = 60_000;
+const MAX_ERROR_MS: i64 = 60_000;
 
 /// The trusted time of a node.
 #[derive(Debug)]
@@ -22,14 +22,16 @@ struct Anchor {
     trusted_ms: i64,
     /// `None` until the time is set in this process. Before that, it is only known not to be ahead.
     source: Option<Source>,
+    /// A step of the wall clock since then, which no other broker could confirm or refute.
+    tolerated_ms: i64,
 }
 
 /// The clocks from which the trusted time was taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
-    /// This broker's alone.
+    /// The wall clock of this broker, which is the only one in its cluster.
     Own,
-    /// Those of several brokers.
+    /// The median of the wall clocks of the brokers that have answered.
     Median,
 }
 
@@ -37,7 +39,7 @@ impl ExpiryClock {
     /// A clock that continues from the last time at which the node is known to have run.
     pub fn since(last_run_ms: Option<i64>) -> Self {
         let trusted_ms = now_ms().min(last_run_ms.unwrap_or(i64::MAX));
-        Self(Mutex::new(Anchor { at: Instant::now(), trusted_ms, source: None }))
+        Self(Mutex::new(Anchor { at: Instant::now(), trusted_ms, source: None, tolerated_ms: 0 }))
     }
 
     /// The time by which data are removed.
@@ -65,12 +67,50 @@ impl ExpiryClock {
         self.0.lock().source
     }
 
-    /// Whether the wall clock is known to be wrong, or has just jumped.
-    pub fn is_wrong(&self) -> bool {
+    /// Whether the wall clock is far from the trusted time.
+    pub(crate) fn is_off(&self) -> bool {
         self.ahead_ms().is_some_and(|ahead_ms| ahead_ms.saturating_abs() > MAX_ERROR_MS)
     }
 
+    /// Whether the wall clock is known to be wrong, or has just jumped.
+    pub fn is_wrong(&self) -> bool {
+        self.is_off() && self.step_ms().saturating_abs() > MAX_ERROR_MS
+    }
+
+    /// The time by which the wall clock has stepped ahead since the trusted time was set, or a step was tolerated.
+    pub(crate) fn step_ms(&self) -> i64 {
+        let tolerated_ms = self.0.lock().tolerated_ms;
+        now_ms().saturating_sub(self.trusted_ms()).saturating_sub(tolerated_ms)
+    }
+
+    /// Accepts a step of the wall clock until the time is set again. The trusted time stays, so nothing expires by it.
+    pub(crate) fn tolerate(&self, step_ms: i64) {
+        let mut anchor = self.0.lock();
+        anchor.tolerated_ms = anchor.tolerated_ms.saturating_add(step_ms);
+    }
+
     pub(crate) fn set(&self, trusted_ms: i64, source: Source) {
-        *self.0.lock() = Anchor { at: Instant::now(), trusted_ms, source: Some(source) };
+        *self.0.lock() = Anchor { at: Instant::now(), trusted_ms, source: Some(source), tolerated_ms: 0 };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WEEK_MS: i64 = 7 * 86_400_000;
+
+    #[test]
+    fn a_tolerated_step_is_not_wrong_and_expires_nothing_until_other_clocks_refute_it() {
+        let clock = ExpiryClock::since(None);
+        clock.set(now_ms() - WEEK_MS, Source::Median);
+        assert!(clock.is_wrong());
+
+        clock.tolerate(clock.step_ms());
+        assert!(!clock.is_wrong() && clock.is_off());
+        assert!(clock.expiry_ms(&MetadataImage::default()) < now_ms() - WEEK_MS / 2);
+
+        clock.set(now_ms() - WEEK_MS, Source::Median);
+        assert!(clock.is_wrong());
     }
 }

@@ -36,7 +36,12 @@ pub(super) async fn settle(broker: &Broker) -> bool {
         Source::Median => median_ms(broker).await,
         Source::Own => own_ms(node).await,
     };
-    trusted_ms.inspect(|trusted_ms| node.clock.set(*trusted_ms, source)).is_some() && is_told && !node.clock.is_wrong()
+    match trusted_ms {
+        Some(trusted_ms) => node.clock.set(trusted_ms, source),
+        None if source == Source::Median => tolerate_step(node).await,
+        None => {}
+    }
+    trusted_ms.is_some() && is_told && !node.clock.is_wrong()
 }
 
 /// The driving broker also ends the entries of brokers that have left.
@@ -69,16 +74,32 @@ async fn median_ms(broker: &Broker) -> Option<i64> {
 async fn own_ms(node: &Administration) -> Option<i64> {
     let trusted_ms = node.clock.trusted_ms();
     let skipped_ms = now_ms().saturating_sub(trusted_ms);
-    if let Some(stamp) = node.stamp(Actor::default()).filter(|_| skipped_ms >= MIN_JUMP_MS) {
+    store_jump(node, skipped_ms).await?;
+    Some(node.clock.trusted_ms().max(trusted_ms.saturating_add(skipped_ms)).min(now_ms()))
+}
+
+/// Lets the only broker that runs go on with its backups after a step of its clock. The stored jump keeps the earlier backups.
+async fn tolerate_step(node: &Administration) {
+    let step_ms = node.clock.step_ms();
+    let is_alone = node.image().brokers().all(|it| it.id == node.id || it.fenced);
+    if is_alone && store_jump(node, step_ms).await.is_some() {
+        node.clock.tolerate(step_ms);
+    }
+}
+
+/// Stores a step of the clock as a change, if it is a jump. Returns `None` if the controller does not answer.
+async fn store_jump(node: &Administration, skipped_ms: i64) -> Option<()> {
+    if skipped_ms >= MIN_JUMP_MS && node.undo_ms() > 0 {
         // Its time runs by the clock that has not jumped.
-        let stamp = Stamp { until_ms: stamp.until_ms.saturating_sub(skipped_ms), ..stamp };
+        let until_ms = node.clock.trusted_ms().saturating_add(node.undo_ms());
+        let stamp = Stamp { by: Actor::default(), at_ms: now_ms(), until_ms };
         node.controller_client.submit(UndoRequest::Note(stamp, Loss::Time { skipped_ms })).await.ok()?.ok()?;
         tracing::info!(
             skipped_ms,
             "the clock is far ahead of the last time that this broker knows: what expires by that can be undone"
         );
     }
-    Some(node.clock.trusted_ms().max(trusted_ms.saturating_add(skipped_ms)).min(now_ms()))
+    Some(())
 }
 
 /// Has `weir health` report a disagreement. A jump of the clock that it finds starts a round.
@@ -94,7 +115,8 @@ pub(super) fn watch(node: &Arc<Administration>, wake: Arc<Notify>) {
 }
 
 fn wrong_clock(node: &Administration) -> Option<Trouble> {
-    let ahead_s = node.clock.ahead_ms().filter(|_| node.clock.is_wrong() && node.image().broker_count() > 1)? / 1000;
+    let is_outvoted = node.clock.source() == Some(Source::Median) && node.clock.is_wrong();
+    let ahead_s = node.clock.ahead_ms().filter(|_| is_outvoted)? / 1000;
     let direction = if ahead_s > 0 { "ahead of" } else { "behind" };
     Some(Trouble {
         facts: Facts::default(),
