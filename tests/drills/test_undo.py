@@ -4,6 +4,7 @@ import os
 import pty
 import subprocess
 from contextlib import closing
+from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -650,6 +651,23 @@ def test_a_broker_that_began_alone_compares_its_clock_with_those_that_join(site)
     own_clock(cluster.nodes[1])("+8d")
     cluster.start()
     cluster.until_health(False, "ahead of the other brokers' clocks")
+
+
+@needs_faketime
+@pytest.mark.parametrize("step", ["+400d", "-400d"])
+def test_a_deletion_through_a_broker_with_a_wrong_clock_becomes_final_after_the_usual_time(site, step):
+    cluster = site.cluster(nodes=3, settings=NO_BUCKET)
+    clock = own_clock(cluster.nodes[1])
+    cluster.start()
+    topics = [cluster.create(f"orders-{number}") for number in range(2)]
+    cluster.weir("topic", "delete", topics[0])
+    clock(step)
+    cluster.until_health(False, "the other brokers' clocks")
+    # Each broker names itself as the controller.
+    admin = AdminClient(cluster.config({"bootstrap.servers": cluster.nodes[1].address}))
+    results(admin.delete_topics(topics[1:]))
+    before, after = (datetime.fromisoformat(change_of(cluster, topic)["until"]) for topic in topics)
+    assert abs(after - before) < timedelta(hours=1)
 
 
 @needs_faketime

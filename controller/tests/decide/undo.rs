@@ -9,7 +9,7 @@ use weir_controller::decide::{
     UndoRequest, UndoResponse, Undoable,
 };
 use weir_controller::image::{ConfigResource, MetadataDelta, MetadataImage, UNDO_VERSION_FEATURE};
-use weir_controller::record::{FeatureLevelRecord, Loss, MetadataRecord, ProducerIdsRecord};
+use weir_controller::record::{FeatureLevelRecord, Loss, MetadataRecord, PartitionChangeRecord, ProducerIdsRecord};
 use weir_controller::retention::Retention;
 use weir_private::undo::{Actor, ChangeId, Placement};
 use weir_protocol::error_code::ErrorCode;
@@ -201,6 +201,33 @@ fn no_undo_shows_the_records_that_a_replica_has_given_up() {
         ask(&mut cluster, UndoRequest::Revert(id, Placement::AsBefore)).unwrap();
         assert_eq!(start(&cluster.image), 70);
     }
+}
+
+#[test]
+fn a_leader_whose_log_has_continued_below_the_visible_start_lowers_it_and_no_undo_raises_it() {
+    let mut cluster = cluster();
+    hide(&mut cluster, 0, None, 60).unwrap();
+    hide(&mut cluster, 0, None, 80).unwrap();
+    let former = cluster.partition(ORDERS, 0).leader_epoch;
+    cluster.apply(PartitionChangeRecord { leader: Some(BrokerId(2)), ..PartitionChangeRecord::new(ORDERS, FIRST) });
+    let present = cluster.partition(ORDERS, 0).leader_epoch;
+    let starts = [former, present].map(|epoch| {
+        let continued = UndoRequest::Continued { topic_id: ORDERS, partition: FIRST, epoch, offset: Offset(50) };
+        ask(&mut cluster, continued).unwrap();
+        start(&cluster.image)
+    });
+    assert_eq!(starts, [80, 50]);
+
+    ask(&mut cluster, UndoRequest::Revert(2, Placement::AsBefore)).unwrap();
+    assert_eq!(start(&cluster.image), 50);
+}
+
+#[test]
+fn a_clock_that_is_set_back_has_skipped_no_time() {
+    let mut cluster = cluster();
+    let skipped_ms = 400 * DAY_MS;
+    ask(&mut cluster, UndoRequest::Note(stamp(skipped_ms), Loss::Time { skipped_ms })).unwrap();
+    assert_eq!([skipped_ms, DAY_MS].map(|now_ms| cluster.image.undo().skipped_ms(now_ms)), [skipped_ms, 0]);
 }
 
 #[derive(Clone, Debug)]
