@@ -92,7 +92,9 @@ impl Unreleased {
             };
             let first_kept = image.undo().first_kept(topic_id, index).map(|(first, _)| first);
             let stored = partition.log_start(log.log_start_offset());
-            let is_given_up = first_kept.is_some_and(|first| first < stored);
+            // The bucket still has the records that have left the disk of a replica.
+            let is_on_disks = image.bucket().pointer(topic_id, index).is_none() && !partition.is_tiered();
+            let is_given_up = is_on_disks && first_kept.is_some_and(|first| first < stored);
             given_up.extend(is_given_up.then_some((topic_id, index, stored)));
             if is_given_up || stored < visible.offset {
                 self.partitions.insert(key);

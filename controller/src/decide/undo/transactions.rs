@@ -8,6 +8,7 @@
 //! is enough, and the note of a producer that never wrote there has no effect.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use weir_private::undo::Actor;
 use weir_protocol::ids::ProducerId;
@@ -24,7 +25,7 @@ impl UndoRequest {
         producer_id: ProducerId,
         committed: bool,
     ) -> Option<Self> {
-        let mut deletions = Vec::new();
+        let mut deletions = Vec::<&Arc<UndoableChange>>::new();
         for name in topics {
             // Markers reach a topic that is back under its name.
             let unreached = image.undo().deletions_of(name).filter(|it| it.topic_id() != image.topic_id(name));
