@@ -460,6 +460,23 @@ def test_an_undo_shows_no_record_that_a_crowded_follower_has_given_up(site, is_s
     assert start_of(cluster, "orders") == 10
 
 
+def test_a_replica_that_starts_over_copies_the_hidden_records_too(site):
+    cluster = site.start(nodes=4, settings=NO_BUCKET)
+    admin = AdminClient(cluster.config())
+    results(admin.create_topics([NewTopic("orders", 1, replica_assignment=[[1, 4]], config={"min.insync.replicas": "1"})]))
+    cluster.nodes[4].stop()
+    cluster.write("orders", values("purged", 10))
+    cluster.weir("topic", "trim", "orders", "--before", 10, "--purge")
+    eventually(lambda: not on_disk(cluster, b"purged-9"))
+    written = cluster.write("orders", values("hidden", 10)) + cluster.write("orders", values("kept", 10))
+    cluster.weir("topic", "trim", "orders", "--before", 20)
+    cluster.start()
+    eventually(lambda: b"kept-9" in cluster.nodes[4].segments("orders"))
+
+    assert "with 10 records" in undo(cluster, "orders")
+    assert cluster.read("orders") == written and b"hidden-9" in cluster.nodes[4].segments("orders")
+
+
 def test_the_purges_of_kafka_streams_are_not_kept(site):
     cluster = site.start(settings=NO_BUCKET)
     topic = cluster.create("shop-orders-repartition")

@@ -7,7 +7,7 @@ use weir_controller::image::MetadataImage;
 use weir_protocol::ids::Offset;
 use weir_storage::log::{Hidden, Log};
 
-use super::Partition;
+use super::{Partition, PartitionError};
 
 /// The records that the metadata hide, for a log that is opened later. Empty for a partition that has never hidden any.
 #[derive(Debug, Default)]
@@ -18,6 +18,11 @@ impl Partition {
     #[inline]
     pub fn visible_start(&self, log: &Log) -> Offset {
         self.log_start(log.log_start_offset()).max(log.hidden_end())
+    }
+
+    /// The first offset of the whole log, hidden or not. A follower that starts over begins there, so that an undo finds all replicas whole.
+    pub(crate) fn stored_start(&self) -> Result<Offset, PartitionError> {
+        Ok(self.log_start(self.log()?.log_start_offset()))
     }
 
     /// Hides the records that `image` hides.

@@ -192,6 +192,7 @@ fn look_up(
     let found = match asked.timestamp {
         LATEST => Found::at(partition.readable_end(reader)?, leader_epoch),
         // The log start does not depend on the high watermark.
+        EARLIEST if reader == Reader::Follower => Found::at(partition.stored_start()?, leader_epoch),
         EARLIEST => at(log.first()?),
         EARLIEST_LOCAL => at(log.first_on_disk()?),
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD if !partition.is_tiered() => Found::NOTHING,
