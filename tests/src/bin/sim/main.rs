@@ -8,7 +8,8 @@
 //! [`transaction`] is the same world with other clients, and with real logs at the leaders, and [`maintenance`] is that world with
 //! planned changes in place of faults. [`cleaning`] is another world,
 //! which has real logs and their cleaner, [`tiering`] has real logs and a bucket, [`scaling`] is that of serverless
-//! mode and the balancer, [`queue`] that of share partitions, and [`relay`] that of zones. `--scene` runs only one of them.
+//! mode and the balancer, [`queue`] that of share partitions, [`relay`] that of zones, and [`undo`] that of deletions.
+//! `--scene` runs only one of them.
 
 mod broker;
 mod checker;
@@ -37,6 +38,7 @@ mod stored;
 mod tiering;
 mod topics;
 mod transaction;
+mod undo;
 mod world;
 
 use std::num::NonZero;
@@ -59,6 +61,7 @@ const SECONDS_PER_TIERING_SECOND: u64 = 11;
 const SECONDS_PER_QUEUE_SECOND: u64 = 22;
 const SECONDS_PER_RELAY_SECOND: u64 = 45;
 const SECONDS_PER_MAINTENANCE_SECOND: u64 = 22;
+const SECONDS_PER_UNDO_SECOND: u64 = 22;
 
 /// One of the simulated worlds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -81,6 +84,8 @@ pub(crate) enum Scene {
     Queue,
     /// Records that travel between zones through a store that fails.
     Relay,
+    /// Deletions of every kind that are undone, purged or become final.
+    Undo,
 }
 
 /// Runs the simulator.
@@ -130,6 +135,7 @@ fn trace(options: &Options) -> Result<(), String> {
         Some(Scene::Tiering) => tiering::trace(options.first).map(drop),
         Some(Scene::Queue) => queue::trace(options.first).map(drop),
         Some(Scene::Relay) => relay::run(options.first, options.plant, true).map(drop),
+        Some(Scene::Undo) => undo::run(options.first, options.plant, true).map(drop),
         scene => in_runtime(|| world::trace(scene.unwrap_or(Scene::Cluster), options.first)).map(drop),
     }
 }
@@ -181,6 +187,11 @@ fn run_scene(scene: Scene, options: &Options, tally: &mut Tally) {
             let (how, outcomes) = run_seeds(scene, options, |seed| relay::run(seed, None, false), tally);
             println!("{how}: {} batches reached a follower through the store", outcomes.iter().sum::<usize>());
             tally.count(replays(options.first, |seed| relay::run(seed, None, false)));
+        }
+        Scene::Undo => {
+            let (how, outcomes) = run_seeds(scene, options, |seed| undo::run(seed, None, false), tally);
+            println!("{how}: {} changes undone", outcomes.iter().sum::<usize>());
+            tally.count(replays(options.first, |seed| undo::run(seed, None, false)));
         }
         Scene::Queue => {
             let (how, outcomes) = run_seeds(scene, options, |seed| queue::run(seed, None), tally);
@@ -238,6 +249,7 @@ fn run_seeds<T: Send>(
         (None, Scene::Queue) => options.seconds / SECONDS_PER_QUEUE_SECOND,
         (None, Scene::Relay) => options.seconds / SECONDS_PER_RELAY_SECOND,
         (None, Scene::Maintenance) => options.seconds / SECONDS_PER_MAINTENANCE_SECOND,
+        (None, Scene::Undo) => options.seconds / SECONDS_PER_UNDO_SECOND,
         _ => options.seconds,
     };
     let (started, next) = (Instant::now(), AtomicU64::new(options.first));
@@ -291,6 +303,7 @@ fn find(bug: Bug) -> Result<(), String> {
         Scene::Tiering => tiering::run(seed, Some(bug)).map(drop),
         Scene::Queue => queue::run(seed, Some(bug)).map(drop),
         Scene::Relay => relay::run(seed, Some(bug), false).map(drop),
+        Scene::Undo => undo::run(seed, Some(bug), false).map(drop),
     };
     for seed in 1..=SEEDS_FOR_A_BUG {
         if let Err(broken) = run(seed) {

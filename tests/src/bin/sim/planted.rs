@@ -172,6 +172,14 @@ pub(crate) enum Bug {
     SettleEarly,
     /// A leader fails the writes that wait when it gets a new epoch.
     FailWritesOfEarlierEpoch,
+    /// A leader removes all hidden records, whether their changes are final or not.
+    ReleaseAllHidden,
+    /// A broker gives its logs a shortened retention or a new policy at once.
+    ApplyRetentionAtOnce,
+    /// It applies a shorter `undo.retention.ms` at once.
+    ShortenDayAtOnce,
+    /// It keeps the folders of a topic whose deletion is final.
+    KeepHiddenFolders,
 }
 
 impl Bug {
@@ -196,6 +204,8 @@ impl Bug {
             Bug::ForwardWhenUploaded | Bug::HideSequences | Bug::TrustDownloads => Scene::Relay,
             Bug::IgnoreFailedUploads | Bug::NeverProbe | Bug::ForgetListings => Scene::Relay,
             Bug::YieldWithoutDrain | Bug::SettleEarly | Bug::FailWritesOfEarlierEpoch => Scene::Maintenance,
+            Bug::ReleaseAllHidden | Bug::ApplyRetentionAtOnce => Scene::Undo,
+            Bug::ShortenDayAtOnce | Bug::KeepHiddenFolders => Scene::Undo,
             _ if self.queue_rule().is_some() => Scene::Queue,
             _ if self.transaction_rule().is_some() => Scene::Transactions,
             _ => Scene::Cluster,
