@@ -74,6 +74,9 @@ pub(crate) struct Options {
     /// Megabytes of values that a node misses before it comes back (each is written three times).
     #[arg(long)]
     pub(crate) catch_up_megabytes: Option<u64>,
+    /// Megabytes of values in the topic whose deletion is undone (each is written three times).
+    #[arg(long)]
+    pub(crate) undo_megabytes: Option<u64>,
     /// Megabytes of values in the bucket when a partition gets a new replica.
     #[arg(long)]
     pub(crate) bucket_megabytes: Option<u64>,
@@ -223,6 +226,8 @@ pub(crate) enum Scenario {
     CatchUp,
     /// Three nodes written to as fast as they can for ten minutes: elections and replicas that left an in-sync set.
     FullLoad,
+    /// The undo of a large topic with three replicas; disk usage and CPU of a steady load, with undo and without.
+    Undo,
     /// The controller alone with a million partitions: memory, start from its snapshot, new leaders after a broker's
     /// death.
     Controller,
@@ -392,6 +397,11 @@ impl Options {
     /// Bytes of values that a node misses.
     pub(crate) fn catch_up_bytes(&self) -> u64 {
         self.catch_up_megabytes.unwrap_or(if self.quick { 200 } else { 10_000 }) * 1_000_000
+    }
+
+    /// Bytes of values in the topic whose deletion is undone.
+    pub(crate) fn undo_bytes(&self) -> u64 {
+        self.undo_megabytes.unwrap_or(if self.quick { 100 } else { 10_000 }) * 1_000_000
     }
 
     /// Bytes of values in the bucket when a partition gets a new replica.

@@ -34,6 +34,7 @@ mod throughput;
 mod tls;
 mod topics;
 mod transactions;
+mod undo;
 mod web;
 
 use std::io;
@@ -129,6 +130,7 @@ const SCENARIOS: &[(Scenario, &str, Measure, bool)] = &[
     (Scenario::HandOver, "three nodes, 1,000 busy partitions handed over", hand_over::measure, false),
     (Scenario::CatchUp, "three nodes, one of them far behind", catch_up::measure, false),
     (Scenario::FullLoad, "three nodes under full load for long", full_load::measure, false),
+    (Scenario::Undo, "undo, and its cost for a steady load", undo::measure, false),
     (Scenario::Controller, "a controller with many partitions", controller::measure, false),
     (Scenario::Tiering, "produce with tiering", bucket::produce::measure, false),
     (Scenario::OldRecords, "a consumer of old records", bucket::old_records::measure, false),
