@@ -29,8 +29,8 @@ impl Partition {
     pub(super) fn follow_visible_start(&self, image: &MetadataImage) {
         let (topic_id, index) = self.key();
         let hidden = image.undo().visible_start(topic_id, index).map(|start| {
-            let since_ms = image.undo().first_kept(topic_id, index).map_or(0, |(_, since_ms)| since_ms);
-            Hidden { end: start.offset, epoch: start.epoch, since_ms }
+            let steps = image.undo().of_topic(topic_id).filter_map(|it| Some((it.hidden_in(index)?.end, it.at_ms)));
+            Hidden { end: start.offset, epoch: start.epoch, steps: steps.collect() }
         });
         if hidden.is_none() && self.hiding.0.get().is_none() {
             return;
@@ -46,7 +46,7 @@ impl Partition {
     pub(super) fn hide_in(&self, log: &Log) {
         if let Some(hidden) = self.hiding.0.get() {
             let hidden = hidden.lock();
-            log.set_hidden(*hidden);
+            log.set_hidden(hidden.clone());
         }
     }
 }

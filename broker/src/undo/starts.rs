@@ -46,7 +46,7 @@ pub(super) async fn hide_expired(broker: &Broker, image: &MetadataImage) {
     }
     let now_ms = broker.administration.clock.visible_ms();
     for topic in image.topics() {
-        let Some(cause) = image.undo().shortening(topic.id) else { continue };
+        let Some(cause) = image.shortening(topic.id) else { continue };
         let Some(state) = broker.partitions.topic_state(topic.id) else { continue };
         let config = Arc::new(visible_log_config(broker.id(), broker.settings(), image, &topic.name));
         if *config == state.config.load().log && image.undo().skipped_ms(now_ms) == 0 {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{LeaderEpoch, PartitionIndex, TopicId};
+use weir_protocol::ids::{PartitionIndex, TopicId};
 
 use super::create_topics::create_topic;
 use super::placement::ReplicaPlacer;
@@ -14,8 +14,7 @@ use super::restore::LEFT_BEHIND;
 use super::{ApiError, Context, CreateTopicResult, CreatedTopic, Decision, NewTopic, PointerChange};
 use crate::image::{BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, MetadataImage};
 use crate::record::{
-    BackupId, BorrowedBackup, BucketPointer, BucketPointerRecord, MetadataRecord, RestoreStage, TopicOrigin,
-    TopicOriginRecord,
+    BorrowedBackup, BucketPointer, BucketPointerRecord, MetadataRecord, RestoreStage, TopicOrigin, TopicOriginRecord,
 };
 
 /// The most partitions of a restored topic. Their records must fit one change.

@@ -102,14 +102,6 @@ impl UndoImage {
         hidden.filter(|(offsets, _)| !offsets.is_empty()).map(|(offsets, at_ms)| (offsets.start, at_ms)).min()
     }
 
-    /// The newest change by which records of a topic expire earlier.
-    pub fn shortening(&self, topic_id: TopicId) -> Option<&Arc<UndoableChange>> {
-        let changes = self.of_topic(topic_id).chain(self.of_all_topics());
-        let shortens =
-            |change: &&Arc<UndoableChange>| matches!(change.loss, Loss::Retention { .. } | Loss::Time { .. });
-        changes.filter(shortens).max_by_key(|change| change.id)
-    }
-
     /// The time that jumps of the clock have skipped, and by which nothing is removed yet. A clock that is back has skipped none.
     pub fn skipped_ms(&self, now_ms: i64) -> i64 {
         let skipped = |change: &Arc<UndoableChange>| match change.loss {
@@ -240,6 +232,21 @@ impl MetadataImage {
         let of_defaults = self.undo.of_all_topics().filter_map(before).map(|defaults| defaults.on_topic(set));
         let of_topic = topic.and_then(|topic| self.topic_id(topic)).into_iter().flat_map(|id| self.undo.of_topic(id));
         of_defaults.chain(of_topic.filter_map(before)).fold(visible, Retention::join)
+    }
+
+    /// The newest change without which records of a topic would expire later.
+    pub fn shortening(&self, topic_id: TopicId) -> Option<&Arc<UndoableChange>> {
+        let set = self.topic_configs(&self.topic(topic_id)?.name).map(|set| &**set);
+        let limits = self.default_retention().map(|defaults| defaults.on_topic(set).limits());
+        let shortens = |change: &&Arc<UndoableChange>| match change.loss {
+            Loss::Retention { topic_id, before } => {
+                let (former_ms, former_bytes) = before.on_topic(set.filter(|_| topic_id.is_none())).limits();
+                limits.is_some_and(|(ms, bytes)| ms < former_ms || bytes < former_bytes)
+            }
+            Loss::Time { .. } => true,
+            _ => false,
+        };
+        self.undo.of_topic(topic_id).chain(self.undo.of_all_topics()).filter(shortens).max_by_key(|change| change.id)
     }
 
     pub(super) fn put_change(&mut self, UndoRecord { id, change }: &UndoRecord) {

@@ -272,7 +272,7 @@ proptest! {
                 Step::Trim(count) => drop(hide(&mut cluster, now_ms, None, first + count)),
                 Step::SetRetention(ms) => set_retention(&mut cluster, now_ms, ms),
                 Step::HideExpired(count) => {
-                    if let Some(cause) = cluster.image.undo().shortening(ORDERS).map(|it| it.id) {
+                    if let Some(cause) = cluster.image.shortening(ORDERS).map(|it| it.id) {
                         let _ = hide(&mut cluster, now_ms, Some(cause), first + count);
                     }
                 }

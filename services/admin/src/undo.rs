@@ -57,7 +57,7 @@ pub async fn purge_of_topic(
 
 async fn commit(client: &Client, group: &str, offsets: &[GroupOffset]) -> Result<(), Unanswered> {
     let mut topics = BTreeMap::<_, Vec<_>>::new();
-    for GroupOffset { topic, partition, offset, metadata } in offsets {
+    for GroupOffset { topic, partition, offset, metadata, .. } in offsets {
         topics.entry(topic).or_default().push(Committed {
             partition: *partition,
             offset: *offset,

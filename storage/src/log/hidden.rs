@@ -13,14 +13,14 @@ use super::{Log, StorageError};
 use crate::segment::SegmentFile;
 
 /// The first records of a log, which are hidden.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hidden {
     /// The offset after them.
     pub end: Offset,
     /// Records of later leader epochs are not hidden, whatever their offsets are.
     pub epoch: LeaderEpoch,
-    /// The time since when the first of them is hidden.
-    pub since_ms: i64,
+    /// The end and the time of each deletion that has hidden some of them, the oldest first.
+    pub steps: Vec<(Offset, i64)>,
 }
 
 /// Empty for a log that has never hidden a record.
@@ -50,7 +50,7 @@ impl Front {
     fn update(&self, state: Option<&State>, change: impl FnOnce(&mut Option<Hidden>)) {
         let mut hidden = self.hidden.lock();
         change(&mut hidden);
-        let end = hidden.map_or(Offset(0), |hidden| {
+        let end = hidden.as_ref().map_or(Offset(0), |hidden| {
             let epochs = state.map_or(&[][..], |state| state.epochs.entries());
             let later = epochs.get(epochs.partition_point(|entry| entry.epoch <= hidden.epoch));
             later.map_or(hidden.end, |later| later.start_offset.min(hidden.end))
@@ -62,7 +62,7 @@ impl Front {
 impl Log {
     /// Hides records, or shows them again. Waits for an append only if the log has a later leader epoch.
     pub fn set_hidden(&self, hidden: Option<Hidden>) {
-        let has_later_epoch = hidden.is_some_and(|hidden| self.latest_epoch() > Some(hidden.epoch));
+        let has_later_epoch = hidden.as_ref().is_some_and(|hidden| self.latest_epoch() > Some(hidden.epoch));
         // A log whose disk does not answer serves no reader, and its next change corrects the end.
         let state = has_later_epoch.then(|| self.lock_as_it_is().ok()).flatten();
         self.hiding.0.get_or_init(Box::default).update(state.as_deref(), |own| *own = hidden);
@@ -82,27 +82,36 @@ impl Log {
         self.log_start_offset().max(self.hidden_end())
     }
 
-    /// The size of the segments that have only hidden records, and the time since when they are hidden. A tiered log has
-    /// none: its segments leave the disk once they are uploaded.
-    pub(crate) fn hidden_segments(&self) -> Option<(u64, i64)> {
-        let since_ms = (*self.hiding.0.get()?.hidden.lock())?.since_ms;
-        if self.config().local_retention.is_some() {
-            return None;
+    /// The segments that have only hidden records, by the deletion that has hidden their last record: its time, their size
+    /// and its end. A tiered log has none: its segments leave the disk once they are uploaded.
+    pub(crate) fn hidden_segments(&self) -> Vec<(i64, u64, Offset)> {
+        let hidden = self.hiding.0.get().and_then(|front| front.hidden.lock().clone());
+        let Some(hidden) = hidden.filter(|_| self.config().local_retention.is_none()) else { return Vec::new() };
+        let Ok(state) = self.lock_as_it_is() else { return Vec::new() };
+        let mut found = Vec::new();
+        let mut passed_bytes = 0;
+        // The deletion of the records after the last step is final.
+        let rest = (hidden.end, hidden.steps.last().map_or(0, |(_, since_ms)| *since_ms));
+        for (end, since_ms) in hidden.steps.into_iter().chain([rest]) {
+            let (_, bytes) = self.hidden_front(&state, end);
+            if bytes > passed_bytes {
+                found.push((since_ms, bytes - passed_bytes, end));
+                passed_bytes = bytes;
+            }
         }
-        let (_, bytes) = self.hidden_front(&*self.lock_as_it_is().ok()?);
-        (bytes > 0).then_some((bytes, since_ms))
+        found
     }
 
-    /// Deletes those segments. Hidden records in the next one stay, because their removal would free nothing.
-    pub(crate) fn delete_hidden_segments(&self, now_ms: i64) -> Result<usize, StorageError> {
-        let (end, _) = self.hidden_front(&*self.lock_answering()?);
+    /// Deletes those segments below `before`. Hidden records in the next one stay, because their removal would free nothing.
+    pub(crate) fn delete_hidden_segments(&self, before: Offset, now_ms: i64) -> Result<usize, StorageError> {
+        let (end, _) = self.hidden_front(&*self.lock_answering()?, before);
         // It fails only after a truncation.
         let _ = self.advance_log_start_offset(end);
         self.delete_expired_segments(now_ms)
     }
 
-    fn hidden_front(&self, state: &State) -> (Offset, u64) {
-        let end = self.hidden_end().min(state.high_watermark);
+    fn hidden_front(&self, state: &State, before: Offset) -> (Offset, u64) {
+        let end = self.hidden_end().min(before).min(state.high_watermark);
         if end == state.log_end {
             return (end, state.size_bytes());
         }

@@ -160,7 +160,8 @@ fn remove_soon(shared: &Shared, path: PathBuf) {
 
 enum Removable {
     Folder(Key),
-    Segments(Arc<Log>),
+    /// Those below this offset.
+    Segments(Arc<Log>, Offset),
 }
 
 /// All that is hidden in a directory, each with the time since when, and with its size.
@@ -170,10 +171,11 @@ fn removables(shared: &Shared, directory: &Directory) -> Vec<(i64, u64, Removabl
     let mut all =
         Vec::from_iter(folders.map(|(key, folder)| (folder.since_ms, folder.size_bytes, Removable::Folder(*key))));
     drop(hidden);
-    all.extend(shared.logs_of(directory).into_iter().filter_map(|log| {
-        let (size_bytes, since_ms) = log.hidden_segments()?;
-        Some((since_ms, size_bytes, Removable::Segments(log)))
-    }));
+    for log in shared.logs_of(directory) {
+        for (since_ms, size_bytes, end) in log.hidden_segments() {
+            all.push((since_ms, size_bytes, Removable::Segments(Arc::clone(&log), end)));
+        }
+    }
     all
 }
 
@@ -197,8 +199,8 @@ pub(super) fn make_room(shared: &Shared, directory: &Directory, now_ms: i64) {
                 housekeeping::report_removal(&folder.path, fs::remove_dir_all(&folder.path));
                 folder.path
             }
-            Removable::Segments(log) => {
-                if let Err(error) = log.delete_hidden_segments(shared.expiry_ms()) {
+            Removable::Segments(log, end) => {
+                if let Err(error) = log.delete_hidden_segments(end, shared.expiry_ms()) {
                     tracing::warn!(partition = %log.topic_partition(), %error, "retention failed");
                 }
                 housekeeping::remove_files(directory, now_ms, true);

@@ -116,7 +116,9 @@ pub(super) fn in_front_of<'a>(image: &'a MetadataImage, change: &'a UndoableChan
 /// The records that show the records of `change` again. Its parts come the newest first.
 pub(super) fn revert(image: &MetadataImage, change: &UndoableChange) -> Result<Vec<MetadataRecord>, ApiError> {
     let Loss::Records { topic_id, ref ranges, part_of, .. } = change.loss else { return Ok(Vec::new()) };
-    let is_other = |other: &&UndoableChange| part_of.is_none() || other.part_of() != part_of;
+    // Records that an earlier change has hidden since then expire again after the undo.
+    let cause = part_of.unwrap_or(change.id);
+    let is_other = |other: &&UndoableChange| image.keeps_topic(topic_id) && other.part_of().unwrap_or(other.id) > cause;
     if let Some(later) = in_same_partitions(image, change).filter(is_other).filter(|it| it.id > change.id).last() {
         let id = later.part_of().unwrap_or(later.id);
         return Err(refused(format!(

@@ -88,6 +88,9 @@ fn retentions(image: &MetadataImage, records: &[MetadataRecord]) -> Vec<Found> {
             let now = later_defaults.on_topic(later.topic_configs(name).map(|set| &**set));
             let topic_id = image.topic_id(name);
             if topic_id.is_some() && topic_id == later.topic_id(name) && now.keeps_less_than(before) {
+                // The topic's own value also ends the former defaults, which an undo may still bring back.
+                let set = image.topic_configs(name).map(|set| &**set);
+                let before = image.stored_retention(None, defaults).on_topic(set);
                 found.push((Loss::Retention { topic_id, before }, former(ConfigResourceType::Topic, Some(name))));
             }
         }

@@ -124,7 +124,7 @@ impl Broker {
                 self.remove_below(key, self.expired_by(key, stored, now_ms));
                 let is_compacted = stored.cleanup.compact && !stored.defers_compaction;
                 self.logs.entry(key).and_modify(|log| log.is_compacted = is_compacted);
-                if let Some(cause) = image.undo().shortening(topic.id) {
+                if let Some(cause) = image.shortening(topic.id) {
                     let stamp = Stamp { by: cause.by.clone(), at_ms: now_ms, until_ms: cause.until_ms };
                     self.hide(stamp, key, Some(cause.id), self.expired_by(key, &visible, now_ms))?;
                 }
