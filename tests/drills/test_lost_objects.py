@@ -1,8 +1,8 @@
 """A missing or corrupt object costs only its own offsets, which are named until they are repaired or skipped."""
 
-import base64
 import json
 import time
+import uuid
 
 import pytest
 from harness import PATIENCE_S, eventually
@@ -35,7 +35,7 @@ def lose(bucket, text, folder="data"):
 
 def id_bytes(cluster, topic):
     """Returns the topic's id as its manifests have it. Those of its backups' copies have another."""
-    return base64.urlsafe_b64decode(cluster.json("topic", "describe", topic)[0]["topic_id"] + "==")
+    return uuid.UUID(cluster.json("topic", "describe", topic)[0]["topic_id"]).bytes
 
 
 def consume(cluster, topic):

@@ -201,7 +201,7 @@ def test_a_time_chooses_the_backup_and_refusals_name_the_next_step(cluster, buck
     assert "no kept backup has a topic of this name; the backups are from" in refusal(cluster, "never")
     assert "no copy of its records" in refusal(cluster, plain)
     assert "internal topic" in refusal(cluster, "__consumer_offsets", "--as", "offsets")
-    assert "the oldest is of" in refusal(cluster, topic, "--at", "30d")
+    assert "the oldest is of" in refusal(cluster, topic, "--at", "30d", "--as", "early")
     assert "choose a free name with --as NEW" in refusal(cluster, topic)
     assert "remote.storage.enable" in refusal(cluster, topic, "--as", "untiered", "-c", "remote.storage.enable=false")
     report = restore(cluster, topic, "--as", f"{topic}-old")
