@@ -53,7 +53,12 @@ def test_the_image_has_all_that_its_programs_need(tmp_path):
 
     # With the emulator inside, the programs find no library of this machine.
     qemu = shutil.which("qemu-aarch64")
-    run("cp", "--parents", "--dereference", qemu, *re.findall(r"/\S+", run("ldd", qemu)), root)
+    needed = run("ldd", qemu)
+    run("cp", "--parents", "--dereference", qemu, *re.findall(r"^\s*(/\S+)", needed, re.MULTILINE), root)
+    # Without ld.so.cache, the loader looks only in the standard folders.
+    libraries = root / "usr/lib/x86_64-linux-gnu"
+    libraries.mkdir(parents=True)
+    run("cp", "--dereference", *re.findall(r"=> (/\S+)", needed), libraries)
     inside = ("chroot", root, qemu)
     assert run(*inside, "/bin/sh", "-c", "echo $HOSTTYPE") == "aarch64"
     assert run(*inside, "/bin/uname", "-m") == "aarch64"
