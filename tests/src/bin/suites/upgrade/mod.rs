@@ -1,10 +1,12 @@
 //! The upgrade suite: nodes of the previous release and of this one in one cluster, and on one directory.
 //!
 //! `rolling` upgrades three nodes under load, takes them back, and upgrades them again. `edges` covers a single node, the
-//! way back from snapshots with a feature that an operator holds, and a cluster that both releases form.
+//! way back from snapshots with a feature that an operator holds, and a cluster that both releases form. `backups` restores
+//! the backups of each step.
 //!
 //! `upgrade RELEASED`: RELEASED is the `weir` binary of the previous release, which `tests/run` builds.
 
+mod backups;
 mod edges;
 mod features;
 mod group_version;
@@ -26,7 +28,8 @@ use nodes::Version;
 /// A scenario takes the previous release and a directory for its nodes.
 type Scenario = fn(Version<'_>, &Path, &mut Verdict) -> Result<(), AnyError>;
 
-const SCENARIOS: [(&str, Scenario); 4] = [
+const SCENARIOS: [(&str, Scenario); 5] = [
+    ("backups", backups::run),
     ("rolling", rolling::run),
     ("single-node", edges::single_node),
     ("held", edges::held),

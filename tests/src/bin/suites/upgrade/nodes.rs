@@ -21,7 +21,7 @@ pub(crate) enum Version<'a> {
 }
 
 impl Version<'_> {
-    fn apply(self, options: &mut NodeOptions) {
+    pub(crate) fn apply(self, options: &mut NodeOptions) {
         options.binary = match self {
             Version::Released(binary) => Some(binary.to_path_buf()),
             Version::Current => None,
