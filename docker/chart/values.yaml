@@ -119,6 +119,7 @@ web:
   # Further names by which clients reach it, such as that of an Ingress. A certificate from the issuer covers them.
   hostNames: []
 
+# A bucket turns on backups, which copy the records of every topic that does not set backup.enable=false.
 bucket:
   # s3://name/prefix, gs://name/prefix or abfss://container@account.dfs.core.windows.net/prefix
   url: ""
