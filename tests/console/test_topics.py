@@ -123,7 +123,8 @@ def test_a_tiered_topic_tells_its_size_in_the_bucket_and_its_backup(new_cluster,
     eventually(lambda: listed(visitor, topic)["In bucket"] == "100 kB")
     eventually(lambda: visitor.get(f"topics/{topic}").facts["To upload"] == "0 offsets")
     assert "only in the bucket will be deleted" in visitor.preview(f"topics/{topic}/change", unset="remote.storage.enable")
-    for name, copied in {topic: "its records", cluster.topic(): "none of its records"}.items():
+    left_out = cluster.topic(settings={"backup.enable": "false"})
+    for name, copied in {topic: "its records", cluster.topic(): "its records", left_out: "none of its records"}.items():
         check = visitor.get(f"topics/{name}").link("Check whether it is backed up")
         assert visitor.get(check).facts["New backups have"] == copied
 

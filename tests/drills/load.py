@@ -20,11 +20,11 @@ TOPICS = {
     "payments": TIERED,
     "clicks": TIERED,
     "accounts": COMPACTED,
-    "orders": {},
+    "orders": {"backup.enable": "false"},
     "jobs": {},
 }
 TIERED_TOPICS = ("archive", "payments", "clicks")
-PLAIN_TOPICS = ("orders", "jobs")
+UNSAVED_TOPICS = ("orders",)
 LINKED_TOPICS = ("clicks", "orders")
 TRANSACTIONAL_TOPICS = ("payments", "accounts")
 DELIVERED_TOPIC = "payments"

@@ -57,7 +57,7 @@ def _restorable(scene, records):
 
     A topic without a backup cannot show its records that way. They stay due, so the cluster must serve them once it has recovered.
     """
-    records = records - of_topics(scene.ledger.readable, load.PLAIN_TOPICS) - load.read(scene.standby).keys()
+    records = records - of_topics(scene.ledger.readable, load.UNSAVED_TOPICS) - load.read(scene.standby).keys()
     if not records:
         return
     trial = scene.new_cluster({"bucket.url": scene.site.new_bucket(copy_of=scene.bucket)}, "single")

@@ -155,15 +155,15 @@ class Scene:
         self.ledger.readable |= readable
 
     def lose_all_disks(self):
-        """Destroys the disks of `live`. The records of plain topics have no backup, so a restore does not serve them."""
+        """Destroys the disks of `live`. A restore does not serve the records of topics without a backup."""
         self.say("all disks are lost")
         self.live.kill()
-        plain = of_topics(self.ledger.existing | self.ledger.readable, load.PLAIN_TOPICS)
-        with self.destroying(plain):
+        unsaved = of_topics(self.ledger.existing | self.ledger.readable, load.UNSAVED_TOPICS)
+        with self.destroying(unsaved):
             for node in self.live.nodes.values():
                 node.wipe()
-        self.ledger.set_aside(plain)
+        self.ledger.set_aside(unsaved)
 
     def backed_up(self):
         """Returns the readable records of the topics that backups cover."""
-        return self.ledger.readable - of_topics(self.ledger.readable, load.PLAIN_TOPICS)
+        return self.ledger.readable - of_topics(self.ledger.readable, load.UNSAVED_TOPICS)

@@ -11,6 +11,8 @@ from rig import TIERED, values
 OFTEN = {"bucket.upload.interval.ms": 200, "bucket.sweep.interval.ms": 1000}
 NOTHING_KEPT = {**OFTEN, "bucket.backup.retention.ms": 0}
 NO_REWRITES = {"bucket.rewrite.max.bytes.per.second": 0}
+# The tests count uploads. A backup may copy records before their upload, into the same folder.
+NOT_COPIED = {**TIERED, "backup.enable": "false"}
 
 
 def metric(cluster, name):
@@ -43,8 +45,8 @@ def entries(count):
 
 def busy_beside_audit(site, cluster, rounds, clicks_bytes):
     """Gives objects that the topics `clicks` and `audit` share."""
-    cluster.create("audit", TIERED)
-    cluster.create("clicks", TIERED)
+    cluster.create("audit", NOT_COPIED)
+    cluster.create("clicks", NOT_COPIED)
     click = b"personal-".ljust(clicks_bytes, b"x")
     in_rounds(site, cluster, rounds, lambda number: [("clicks", 0, click), ("audit", 0, entries(rounds)[number])])
     cluster.until_uploaded("clicks")
@@ -96,7 +98,7 @@ def test_a_kept_backup_keeps_its_objects_and_the_usage_names_them(site):
 
 def test_merged_parts_keep_aborted_records_hidden_and_give_up_trimmed_ones(site):
     cluster = site.start(settings={**NOTHING_KEPT, **NO_REWRITES})
-    cluster.create("orders", TIERED)
+    cluster.create("orders", NOT_COPIED)
     producer = cluster.producer({"transactional.id": "orders"})
     producer.init_transactions(PATIENCE_S)
     for number in range(20):
@@ -126,7 +128,7 @@ def test_merged_parts_keep_aborted_records_hidden_and_give_up_trimmed_ones(site)
 
 def test_a_damaged_part_is_not_copied_and_its_object_stays(site):
     cluster = site.start(settings={**NOTHING_KEPT, **NO_REWRITES})
-    cluster.create("audit", TIERED)
+    cluster.create("audit", NOT_COPIED)
     in_rounds(site, cluster, 6, lambda number: [("audit", 0, entries(6)[number])])
     cluster.until_uploaded("audit", off_disk=True)
     [damaged] = site.bucket.holding(b"entry-3")
@@ -145,7 +147,7 @@ def test_a_damaged_part_is_not_copied_and_its_object_stays(site):
 def test_slow_partitions_share_the_requests_of_a_replay(site):
     # The backup at a start reads the heads of up to 32 kept ones, and may do so during the replay.
     cluster = site.start(settings={**NOTHING_KEPT, "bucket.sweep.interval.ms": 600_000})
-    cluster.create("meters", TIERED, partitions=50)
+    cluster.create("meters", NOT_COPIED, partitions=50)
     in_rounds(site, cluster, 15, lambda number: [("meters", partition, b"%d" % number) for partition in range(50)])
     cluster.until_uploaded("meters", off_disk=True)
     # Backups make requests too.

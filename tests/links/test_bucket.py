@@ -31,6 +31,8 @@ from link import (
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": 1, "segment.bytes": 1 << 20}
 # No backup is made unless a test asks for it.
 SLOW = {"bucket.upload.interval.ms": 600_000}
+# Ordinary topics come back empty.
+NO_COPIES = {"bucket.backup.all.topics": "false"}
 
 
 @pytest.fixture
@@ -359,7 +361,7 @@ def test_a_tiered_copy_follows_a_trim_of_records_that_have_left_its_disk(weir, w
 
 
 def test_a_standby_outlives_the_restore_of_its_source_and_copies_its_records_back(with_bucket, new_cluster):
-    first, standby, group = with_bucket(), new_cluster(), unique("group")
+    first, standby, group = with_bucket(settings=NO_COPIES), new_cluster(), unique("group")
     idle, written, given_up = (filled(first) for _ in range(3))
     tiered = filled(first, settings=TIERED)
     commit(first, group, written, 1)
@@ -398,8 +400,9 @@ def test_a_standby_outlives_the_restore_of_its_source_and_copies_its_records_bac
     assert back.has_copied(written) == before[written]
 
 
-def test_every_replica_of_a_restored_copy_gets_its_records_again_before_it_is_promoted(weir, with_bucket):
-    here, topic = with_bucket(nodes=3), weir.topic()
+@pytest.mark.parametrize("settings", [{}, NO_COPIES], ids=["from the backup", "from the source"])
+def test_every_replica_of_a_restored_copy_gets_its_records_again_before_it_is_promoted(weir, with_bucket, settings):
+    here, topic = with_bucket(nodes=3, settings=settings), weir.topic()
     values = write(weir, topic)
     link = Link(weir, here, topic).create()
     link.has_copied(topic)

@@ -32,7 +32,7 @@ def disk_snapshot(scene, mistake):
     node.kill()
     behind_s = time.monotonic() - taken
     scene.say("the disk is put back")
-    with scene.destroying(of_topics(later, load.PLAIN_TOPICS)):
+    with scene.destroying(of_topics(later, load.UNSAVED_TOPICS)):
         mistakes.put_back(node, snapshot, keeps_boot_id=mistake == "forgotten_step")
     scene.ledger.set_aside(later)
     if mistake in ("older_copy", "twice"):
@@ -127,7 +127,7 @@ def lost_majority(scene, mistake):
     scene.say(f"only controller {survivor.id} remains")
     # The manual names what the remaining node has not received as lost. A broker of its own has received all.
     at_risk = missed if survivor in scene.live.brokers else set()
-    with scene.destroying(of_topics(at_risk, load.PLAIN_TOPICS)):
+    with scene.destroying(of_topics(at_risk, load.UNSAVED_TOPICS)):
         for node in lost:
             node.kill()
         for node in lost:

@@ -6,14 +6,21 @@ import remedies
 from harness import eventually
 from ledger import of_topics, stored_in, summary
 
+from .backups import mark_time
+
 
 def topic_restore(scene, mistake):
-    """A topic is deleted or trimmed, and brought back. In the wrong order, an application has created it anew before."""
+    """A topic is deleted or trimmed, and brought back. In the wrong order, an application has created it anew before.
+
+    The records of a topic that exists come back under another name.
+    """
     topic = scene.random.choice(["archive", "accounts"])
     scene.write_safely()
     records = of_topics(scene.ledger.readable, [topic])
     places = eventually(lambda: records <= (found := load.read(scene.live, [topic])).keys() and found)
-    if topic == "archive" and mistake != "wrong_order" and scene.random.random() < 0.5:
+    is_trimmed = topic == "archive" and mistake != "wrong_order" and scene.random.random() < 0.5
+    at = ("--at", mark_time(scene.live)) if is_trimmed else ()
+    if is_trimmed:
         scene.command(scene.live, "topic", "trim", topic, "--before", "latest", "--yes")
     else:
         scene.command(scene.live, "topic", "delete", topic, "--yes")
@@ -22,11 +29,14 @@ def topic_restore(scene, mistake):
     oracles.judge(scene)
     if mistake == "wrong_order":
         scene.live.create(topic, load.TOPICS[topic], partitions=load.PARTITIONS)
+    if mistake == "wrong_order" or is_trimmed:
         newer = scene.write([topic])
         assert scene.attempt(scene.live, "topic", "restore", topic)[0] != 0, "a restore has replaced an existing topic"
         oracles.judge(scene)
         copy = f"{topic}-as-it-was"
-        scene.command(scene.live, "topic", "restore", topic, "--as", copy)
+        scene.command(scene.live, "topic", "restore", topic, *at, "--as", copy)
+        if mistake == "twice":
+            scene.attempt(scene.live, "topic", "restore", topic, *at, "--as", copy)
         eventually(lambda: places == load.read(scene.live, [copy]))
         eventually(lambda: newer <= oracles.served(scene, scene.live, [topic]))
         scene.command(scene.live, "topic", "delete", copy, "--yes")

@@ -78,12 +78,11 @@ fn configs(wire: &mut Wire, topic: &str) -> io::Result<BTreeMap<String, String>>
 /// A digest of the records that a restore keeps. The cleaner does not change it.
 fn records(partition: &Partition, configs: &BTreeMap<String, String>) -> io::Result<String> {
     let has = |key: &str, value: &str| configs.get(key).is_some_and(|set| set.contains(value));
-    let is_compacted = has("cleanup.policy", "compact");
-    if !is_compacted && !has("remote.storage.enable", "true") {
+    if has("backup.enable", "false") && !has("remote.storage.enable", "true") {
         return Ok("comes back empty".to_owned());
     }
     let mut records = partition.read()?;
-    if is_compacted {
+    if has("cleanup.policy", "compact") {
         let newest: BTreeMap<_, _> = records.iter().map(|record| (record.key.clone(), record.offset)).collect();
         records.retain(|record| newest[&record.key] == record.offset && record.value.is_some());
     }

@@ -7,9 +7,10 @@ use std::{fs, io};
 use rand::distr::{Alphanumeric, SampleString};
 use weir_wait::{PATIENCE, try_until};
 
+use super::Partition;
 use super::contents::Contents;
-use super::files::{files_below, files_with, objects, wait_for_backup};
-use crate::cluster::{Cluster, Node, NodeOptions};
+use super::files::{files_below, files_with, wait_for_backup};
+use crate::cluster::{Cluster, Node, NodeOptions, Watch};
 use crate::load::AnyError;
 use crate::verdict::Verdict;
 use crate::wire::Wire;
@@ -158,8 +159,8 @@ impl Tiering {
         let started = Instant::now();
         let before = try_until(PATIENCE, || Contents::of(bootstrap))?;
         wait_for_backup(&self.bucket)?;
+        verdict.holds("records are uploaded", try_until(PATIENCE, || has_uploads(bootstrap))?, String::new);
         let mut dirs = lose()?;
-        verdict.holds("records are uploaded", !objects(&self.bucket, "data").is_empty(), String::new);
 
         let mut restored = self.restore(nodes)?;
         let after = try_until(PATIENCE, || Contents::of(&restored.bootstrap()))?;
@@ -181,6 +182,17 @@ impl Tiering {
         let cluster = Cluster::of(nodes)?;
         cluster.watch().wait_until_all_whole(PATIENCE).map(|()| cluster)
     }
+}
+
+/// Whether tiering has uploaded any record. The bucket's objects do not tell, because backups write to the same folders.
+fn has_uploads(bootstrap: &str) -> io::Result<bool> {
+    let partitions = Watch::of(bootstrap).all_partitions()?;
+    for (topic, state) in partitions.into_iter().filter(|(topic, _)| !topic.starts_with("__")) {
+        if Partition::new(bootstrap, &topic, state.partition).tiers()?.uploaded_end > 0 {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 impl Disaster {

@@ -7,13 +7,13 @@ use weir_protocol::crc::crc32c;
 use weir_protocol::error_code::ErrorCode;
 use weir_tests::bucket::objects;
 
-use super::site::{ONLY_IN_BUCKET, Site};
+use super::site::{NO_COPY, ONLY_IN_BUCKET, Site};
 use super::topic::Topic;
 use super::{Outcome, Place};
 
 pub(super) fn a_missing_or_changed_object_is_named_and_can_be_given_up(place: &Place<'_>) -> Outcome {
     let mut site = Site::start(place, 1, &[])?;
-    let mut topic = site.create("damaged", ONLY_IN_BUCKET)?;
+    let mut topic = site.create("damaged", &format!("{ONLY_IN_BUCKET} {NO_COPY}"))?;
     let after = topic.upload(10_000)?;
     let object = site.data_objects().pop().ok_or("no object")?;
     let (whole, name) = (fs::read(&object)?, name_of(&site, &object)?);
@@ -39,7 +39,7 @@ pub(super) fn a_missing_or_changed_object_is_named_and_can_be_given_up(place: &P
 
 pub(super) fn a_manifest_of_a_newer_release_is_named_and_nothing_is_deleted(place: &Place<'_>) -> Outcome {
     let mut site = Site::start(place, 1, &[])?;
-    let mut topic = site.create("newer", ONLY_IN_BUCKET)?;
+    let mut topic = site.create("newer", &format!("{ONLY_IN_BUCKET} {NO_COPY}"))?;
     topic.write(100)?;
     let uploaded_end = topic.wait_until_only_in_bucket()?.end;
     site.node(1).stop()?;

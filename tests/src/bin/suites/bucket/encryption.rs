@@ -2,13 +2,13 @@
 
 use weir_tests::bucket::{RECORD_TEXT, files_with, new_master_key};
 
-use super::site::{ONLY_IN_BUCKET, Site, TIERED};
+use super::site::{NO_COPY, ONLY_IN_BUCKET, Site, TIERED};
 use super::{Outcome, Place};
 
 /// Otherwise a scan that finds nothing would prove nothing.
 pub(super) fn a_scan_finds_the_records_of_a_node_without_a_key(place: &Place<'_>) -> Outcome {
     let mut site = Site::start(place, 1, &[])?;
-    site.create("clear", TIERED)?.upload(100)?;
+    site.create("clear", &format!("{TIERED} {NO_COPY}"))?.upload(100)?;
     for dirs in [site.cluster.lose()?, vec![site.bucket.clone()]] {
         assert_eq!(files_with(&[RECORD_TEXT], &dirs)?.len(), 1, "{dirs:?}");
     }

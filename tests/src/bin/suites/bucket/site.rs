@@ -18,6 +18,8 @@ use super::topic::Topic;
 pub(super) const TIERED: &str = "remote.storage.enable=true";
 /// The configs of a topic whose records leave the disk as soon as they are uploaded.
 pub(super) const ONLY_IN_BUCKET: &str = "remote.storage.enable=true local.retention.ms=1";
+/// The config of a topic whose objects a case picks or counts. A backup may copy records before their upload, into the same folders.
+pub(super) const NO_COPY: &str = "backup.enable=false";
 /// The setting of a case that needs deleted records to be removed at once.
 pub(super) const NO_UNDO: &str = "undo.retention.ms=0";
 /// The setting of a case that needs objects to be deleted.
@@ -147,7 +149,7 @@ impl Site {
         Ok((output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned()))
     }
 
-    /// The objects that hold records.
+    /// The objects that hold records: uploaded ones, and the copies of backups.
     pub(super) fn data_objects(&self) -> Vec<PathBuf> {
         objects(&self.bucket, "data")
     }

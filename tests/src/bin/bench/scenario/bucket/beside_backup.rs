@@ -6,14 +6,14 @@ use weir_tests::process::output_of;
 use weir_tests::weir;
 use weir_tests::wire::Wire;
 
-use super::Store;
+use super::{NO_COPIES, Store};
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
 use crate::scenario::beside::{LARGE, Live, fill};
 
 pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
     let store = Store::start(bench)?;
-    let mut subject = store.start_broker(bench, &[])?;
+    let mut subject = store.start_broker(bench, &[NO_COPIES])?;
     let bootstrap = subject.bootstrap();
     subject.create_topic(LARGE, 1, &[])?;
     fill(bench, bootstrap.clone())?;

@@ -35,6 +35,8 @@ const ONLY_IN_BUCKET: [(&str, &str); 3] = [TIERED, ("local.retention.ms", "1"), 
 /// Settings under which a measurement of a few seconds sees several uploads.
 const OFTEN: [&str; 3] =
     ["bucket.upload.interval.ms=2000", "log.retention.check.interval.ms=1000", "log.segment.delete.delay.ms=0"];
+/// The setting of a scenario whose figures leave out the backups of ordinary topics.
+const NO_COPIES: &str = "bucket.backup.all.topics=false";
 const BATCH_BYTES: u32 = 64 << 10;
 const RECORDS_PER_SECOND: u64 = 1000;
 const POLL: Duration = Duration::from_millis(200);

@@ -86,7 +86,7 @@ fn measure(
     let store = MemoryStore::start(STORE_DELAY)?;
     let dir = TempDir::with_prefix_in("zones-", bench.work_dir)?;
     let settings = s3_settings(store.address, "bench");
-    let settings = Vec::from_iter(settings.iter().map(String::as_str));
+    let settings = Vec::from_iter(settings.iter().map(String::as_str).chain([super::NO_COPIES]));
     let cluster = cluster::start_with(dir.path(), Measured::Weir, &settings)?;
     let seconds = bench.options.seconds();
     for &path in paths {
