@@ -497,7 +497,7 @@ def test_a_damaged_copy_is_made_anew(site, harm):
     assert site.start("--restore").read("orders") == written
 
 
-def test_a_restore_takes_an_earlier_copy_if_the_newest_manifest_is_lost(site):
+def test_a_restore_finds_the_parts_of_a_copy_whose_manifests_are_lost(site):
     former = site.start(settings={"bucket.upload.interval.ms": 600_000})
     former.create("orders")
     written = []
@@ -505,9 +505,15 @@ def test_a_restore_takes_an_earlier_copy_if_the_newest_manifest_is_lost(site):
         written += former.write("orders", values(tag, 10))
         former.weir("backup", "create")
     former.kill()
-    site.bucket.objects("manifests")[-1].unlink()
+    lose_all(site.bucket, "manifests")
+    assert site.start("--restore", "--take-over").read("orders") == written
 
-    cluster = site.start("--restore", "--take-over")
-    cluster.until_health(False, "offsets 10 to 19 of orders-0")
-    cluster.weir("topic", "skip-lost", "orders", "--yes")
-    assert cluster.read("orders") == written[:10]
+
+def test_the_restore_of_a_topic_names_a_lost_part_below_a_page(site):
+    cluster = site.start(settings={"bucket.upload.interval.ms": 600_000, "bucket.sweep.interval.ms": 600_000})
+    cluster.create("orders")
+    for number in range(20):
+        cluster.write("orders", [b"order-%d." % number])
+        at = cluster.json("backup", "create")["time"]
+    lose(site.bucket, b"order-3.")
+    assert cluster.json("topic", "restore", "orders", "--at", at, "--as", "copy")["missing"] == [{"partition": 0, "start": 3, "end": 4}]

@@ -161,3 +161,22 @@ def test_slow_partitions_share_the_requests_of_a_replay(site):
     assert sorted((it.partition(), it.offset(), it.value()) for it in found) == [
         (partition, number, b"%d" % number) for partition in range(50) for number in range(15)
     ]
+
+
+def test_a_slow_topic_keeps_no_expired_records_of_a_busy_one_in_the_backups(site):
+    cluster = site.start(settings={"bucket.backup.retention.ms": 0, "bucket.backup.all.topics": "true"})
+    cluster.create("busy", {"retention.ms": 3000, "segment.bytes": 1 << 20})
+    cluster.create("slow", {"retention.ms": 3000})
+    producer = cluster.producer()
+    rounds = itertools.count()
+
+    def write():
+        number = next(rounds)
+        for topic, size in (("busy", 50_000), ("slow", 4000)):
+            producer.produce(topic, (b"%s-%d-" % (topic.encode(), number)).ljust(size, b"."))
+        assert producer.flush(PATIENCE_S) == 0
+        return True
+
+    eventually(lambda: write() and site.bucket.holds(b"busy-0-"))
+    eventually(lambda: write() and cluster.partitions("busy")[0]["start_offset"] > 0)
+    eventually(lambda: write() and not site.bucket.holds(b"busy-0-"))

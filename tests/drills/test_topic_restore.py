@@ -351,3 +351,17 @@ def test_a_plain_topic_at_its_retention_by_size_is_restored(cluster, bucket):
     assert "-c retention.bytes" in refusal(cluster, topic, "-c", "segment.bytes=1048576")
     assert restore(cluster, topic)["notes"] == ["records that were written after that backup are not in this topic"]
     assert cluster.read(topic) == written
+
+
+def test_a_group_gets_no_offsets_of_records_that_a_restore_has_left_behind(cluster):
+    topic = cluster.create(unique("orders"))
+    times = []
+    for offset in (5, 10):
+        cluster.write(topic, values("order", 5))
+        commit(cluster, f"{topic}-readers", topic, offset)
+        times.append(cluster.json("backup", "create")["time"])
+    delete(cluster, topic)
+    restore(cluster, topic, "--at", times[0])
+    cluster.write(topic, values("unread", 10))
+    assert cluster.attempt("group", "reset", f"{topic}-readers", "--from-backup", times[1], "--execute")[0] == 1
+    assert committed(cluster, f"{topic}-readers", topic)[0] == 5

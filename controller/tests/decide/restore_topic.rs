@@ -2,10 +2,10 @@
 
 use uuid::Uuid;
 use weir_controller::decide::{ControllerResponse, NewTopic, RestoreRequest, RestoreTopicRequest};
-use weir_controller::image::{BUCKET_VERSION_FEATURE, ConfigResource, MetadataImage};
+use weir_controller::image::{BUCKET_VERSION_FEATURE, MetadataImage};
 use weir_controller::record::{
-    BackupId, BackupsRecord, BucketPointer, BucketPointerRecord, FeatureLevelRecord, PointerEnd, PointerStart,
-    RemoveTopicRecord, TopicOrigin,
+    BackupId, BackupsRecord, BucketPointer, FeatureLevelRecord, PointerEnd, PointerStart, RemoveTopicRecord,
+    TopicOrigin,
 };
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};

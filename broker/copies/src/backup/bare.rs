@@ -10,7 +10,6 @@
 //! Restores read them as a [`LogCopy`] whose entries have no index. During a rolling upgrade, a broker of the previous release
 //! still writes them, and the driver passes them on.
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Entry, Folder};
@@ -95,21 +94,23 @@ pub(super) fn open_at(copies: &[BareCopy], end: Offset) -> Option<Vec<Uncommitte
     Some(copies.iter().find(|copy| copy.end == end)?.open().collect())
 }
 
-/// The aborted transactions that the copies of a tail do not list, because they were made while the log was compacted. Reads
-/// the copies up to the first one that lists any.
+/// The aborted transactions that copies do not list, because they were made while the log was not tiered. Reads the copies that
+/// list none.
 pub(super) async fn unlisted_aborts(
     objects: &Objects<'_>,
     copies: &[BareCopy],
 ) -> Result<Vec<Uncommitted>, BucketError> {
     let mut aborted = Vec::new();
     let mut open = Vec::new();
-    for copy in copies.iter().take_while(|copy| copy.transactions.iter().all(Uncommitted::is_open)) {
-        let batches: Bytes = unless_lost(objects.get(Folder::Copies, copy.at).await)?.unwrap_or_default();
-        // Batches that cannot be scanned make no part either.
-        if let Ok(scanned) = scan(copy.start, open.into_iter(), &batches) {
+    for copy in copies {
+        let before = std::mem::replace(&mut open, copy.open().collect());
+        // Batches that cannot be read or scanned make no part either.
+        if copy.transactions.iter().all(Uncommitted::is_open)
+            && let Ok(batches) = unless_lost(objects.get(Folder::Copies, copy.at).await)?
+            && let Ok(scanned) = scan(copy.start, before.into_iter(), &batches)
+        {
             aborted.extend(scanned.transactions.into_iter().filter(|it| !it.is_open()));
         }
-        open = copy.open().collect();
     }
     Ok(aborted)
 }

@@ -36,17 +36,25 @@ pub(super) struct Keeper {
 }
 
 /// The facts of one backup.
+#[derive(Default)]
 struct Named {
     has_bare_copies: bool,
     /// Its restored topics, each with the number that tells one of its restores from another.
     restores: Vec<(TopicId, u32)>,
+    /// Its deleted topics that an undo may bring back.
+    hidden: Vec<TopicId>,
+    tiered: AHashSet<TopicId>,
 }
 
 impl Named {
     fn of(head: &Head) -> Self {
         let has_bare_copies = head.partitions.iter().any(|saved| !saved.bare.is_empty());
         let restores = head.image.bucket().origins().map(|(topic_id, origin)| (topic_id, origin.after_number));
-        Self { has_bare_copies, restores: restores.collect() }
+        let image = &head.image;
+        let changed = image.undo().changes().filter_map(|change| change.topic_id());
+        let hidden = changed.filter(|topic_id| image.undo().hides_topic(*topic_id)).collect();
+        let tiered = image.topics().filter(|topic| image.is_tiered(&topic.name)).map(|topic| topic.id).collect();
+        Self { has_bare_copies, restores: restores.collect(), hidden, tiered }
     }
 }
 
@@ -227,13 +235,14 @@ impl Tidying<'_> {
 /// The backups by which the sweep judges: it deletes an object only if it is settled in all of them, and reached by none.
 ///
 /// A few stand for all kept ones, because a pointer comes to reach only objects that are not settled yet. So if a backup does
-/// not reach an object that is settled in it, no later backup does, and the oldest one speaks for the rest. Two events make a
+/// not reach an object that is settled in it, no later backup does, and the oldest one speaks for the rest. Three events make a
 /// pointer reach settled objects again, and the backups after them must judge too:
 ///
 /// - A new generation starts from any earlier backup, so the oldest backup of each generation judges.
 /// - A restored topic names the objects of an earlier backup, which may expire before the backups that have the topic. The
 ///   first backup that knows of the restore judges. So does the next one, because the first may have noted its pointers just
 ///   before the restore, and taken its image just after.
+/// - A backup has no pointers of a hidden topic, so the same holds after the undo of a tiered topic's deletion.
 ///
 /// For example, backup 1 reaches an object of a topic that is then deleted, and 2 does not. The topic is restored from 1
 /// during the cut of 3, 4 reaches the object again, and the topic is deleted once more. When 1 has gone, the judges are 2, 3
@@ -244,7 +253,10 @@ fn judges(kept: &BTreeMap<HeadName, Option<Named>>) -> Vec<HeadName> {
     let mut last_had_news = false;
     for (&name, named) in kept.iter().filter_map(|(name, named)| Some((name, named.as_ref()?))) {
         let before = last.filter(|(last, _)| last.generation == name.generation).map(|(_, named)| &named.restores);
-        let has_news = named.restores.iter().any(|restore| before.is_none_or(|before| !before.contains(restore)));
+        let is_undone =
+            last.is_some_and(|(_, last)| last.hidden.iter().any(|topic_id| named.tiered.contains(topic_id)));
+        let has_news =
+            is_undone || named.restores.iter().any(|restore| before.is_none_or(|before| !before.contains(restore)));
         if before.is_none() || has_news || last_had_news {
             judges.push(name);
         }
@@ -275,15 +287,24 @@ mod tests {
     #[test]
     fn the_sweep_judges_by_the_oldest_backup_of_each_generation_and_by_those_after_a_restored_topic() {
         let head = |generation, number, restore: Option<u32>| {
-            let named = Named {
-                has_bare_copies: false,
-                restores: Vec::from_iter(restore.map(|after| (TopicId::nil(), after))),
-            };
+            let named =
+                Named { restores: Vec::from_iter(restore.map(|after| (TopicId::nil(), after))), ..Named::default() };
             (HeadName { generation, number, cut_ms: 0 }, (number != 1).then_some(named))
         };
         let restores = [None, None, None, Some(3), Some(3), Some(3), Some(6), None, None];
         let first = (1..).zip(restores).map(|(number, restore)| head(1, number, restore));
         let kept = first.chain([head(2, 10, None), head(2, 11, None)]).collect();
         assert_eq!(judges(&kept).iter().map(|head| head.number).collect::<Vec<_>>(), [2, 4, 5, 7, 8, 10]);
+    }
+
+    #[test]
+    fn the_sweep_judges_by_the_backups_after_the_undo_of_a_tiered_topics_deletion() {
+        let kept = (1..).zip([true, true, false, false, false]).map(|(number, is_hidden)| {
+            let topic = |is_so: bool| is_so.then_some(TopicId::nil()).into_iter();
+            let named =
+                Named { hidden: topic(is_hidden).collect(), tiered: topic(!is_hidden).collect(), ..Named::default() };
+            (HeadName { generation: 1, number, cut_ms: 0 }, Some(named))
+        });
+        assert_eq!(judges(&kept.collect()).iter().map(|head| head.number).collect::<Vec<_>>(), [1, 3, 4]);
     }
 }

@@ -48,7 +48,7 @@
 //! - After a step back in time, retention, the sweep and provisioners delete nothing until the hold ends
 //!   (`broker/cluster/deletion_hold.rs`).
 //! - The sweep judges by the oldest kept backup: a settled object that this backup does not reach is reached by no
-//!   later one. A new generation and a restored topic are the exceptions, so the first backups after those count too
+//!   later one. A new generation, a restored topic and an undo are the exceptions, so the first backups after those count too
 //!   (`keeper`).
 //! - A copy does not tier its topic. Tiering would change how the topic's replicas start, and rule out its compaction.
 

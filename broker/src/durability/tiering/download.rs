@@ -49,6 +49,10 @@ pub(super) async fn download(
             Step::End => break,
         }
     }
+    if let Some(lost) = parts.iter().find(|part| part.is_placeholder()) {
+        tiering.findings.suspect(partition.key(), lost.start..lost.end);
+        return Err("the manifest of its backup is lost".to_owned());
+    }
     let mut reads = stream::iter(parts.clone()).map(|part| loader.copy(part)).buffered(PARALLEL_PARTS);
     for Entry { start, end, newest_ms, .. } in parts {
         let batches = reads.next().await.expect("a read for each part").map_err(|error| failed(start..end, error))?;

@@ -131,13 +131,17 @@ impl Loader {
 
     async fn load(self: Arc<Self>, folder: Folder, at: Extent) {
         let turn = self.requests.acquire().await;
-        let name = self.store.name(folder, at.object);
-        let outcome = match self.read_in_window(&name, at).await {
-            Some(bytes) => Ok(bytes),
-            None => self.store.get_range(&name, at.range()).await,
-        };
+        let outcome = self.read(folder, at).await;
         drop(turn);
         self.finish(at, outcome);
+    }
+
+    async fn read(&self, folder: Folder, at: Extent) -> Result<Bytes, BucketError> {
+        let name = self.store.name(folder, at.object);
+        match self.read_in_window(&name, at).await {
+            Some(bytes) => Ok(bytes),
+            None => self.store.get_range(&name, at.range()).await,
+        }
     }
 
     /// `None` if the range needs a request of its own.
@@ -167,7 +171,7 @@ impl Loader {
 
     /// Reads the batches of a part for a restored replica. Only that needs them, and only once, so they stay out of the cache.
     pub(super) async fn copy(&self, part: Entry) -> Result<Bytes, BucketError> {
-        let outcome = self.store.get_range(&self.store.name(part.folder(), part.at.object), part.at.range()).await;
+        let outcome = self.read(part.folder(), part.at).await;
         self.note_damage(&mut self.state.lock(), part.at, &outcome, Store::report_copy);
         outcome
     }

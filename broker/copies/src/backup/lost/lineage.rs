@@ -60,7 +60,7 @@ impl Lineage {
         Self { generation: name.generation, last: Some((name, sweep)), ..Self::of(image) }
     }
 
-    pub(super) fn has(&self, head: HeadName) -> bool {
+    pub(crate) fn has(&self, head: HeadName) -> bool {
         let is_own = head.generation == self.generation && self.last.is_none_or(|(last, _)| head <= last);
         is_own || self.is_before_restore(head)
     }
@@ -68,6 +68,11 @@ impl Lineage {
     /// Whether `head` is the backup from which the cluster was restored, or an earlier one of that generation.
     pub(super) fn is_before_restore(&self, head: HeadName) -> bool {
         self.restored_from.is_some_and(|from| from.includes(head.into()))
+    }
+
+    /// Whether a link has copied a topic. Its source may use a leader epoch twice.
+    pub(super) fn is_linked(&self, topic: TopicId) -> bool {
+        self.links.of_topic(topic).is_some()
     }
 
     /// The records that rewinds have dropped from a topic.

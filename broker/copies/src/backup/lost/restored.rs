@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use weir_broker::durability::tiering::copy_key;
 use weir_broker::partition::{Partition, PartitionKey};
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Entry, Manifest, Part};
@@ -14,17 +15,55 @@ use weir_protocol::records::patch::{set_base_offset, set_partition_leader_epoch}
 use weir_protocol::records::{EndTransactionMarker, batches};
 
 use super::copy::parts_of_copy;
-use super::loss::{Loss, Piece, losses, without};
+use super::loss::{Cause, Loss, Piece, losses, without};
 use super::objects::{Objects, unless_lost};
 use super::output::covering;
 use super::repair::{Order, Repaired};
-use super::salvage::batches_within;
+use super::salvage::{batches_within, choose};
 use super::sources::Sources;
 use super::survey::{Survey, manifest_of};
 use super::{Losses, RepairError};
 use crate::backup::bare;
-use crate::backup::head::Uncommitted;
+use crate::backup::head::{Saved, Uncommitted};
 use crate::backup::scan::scan;
+
+/// Finds the parts below the lost manifest or page of a copy again, by the tables of contents.
+///
+/// Parts of earlier and later copies have the same offsets, and compaction may have dropped a tombstone from one of them whose
+/// record another one has. So the parts count only if they lack no record.
+pub(crate) async fn relisted(
+    sources: &mut Sources<'_>,
+    saved: &Saved,
+    pieces: Vec<Piece>,
+) -> Result<Vec<Piece>, BucketError> {
+    let Some(copy) = saved.copy().filter(|_| !sources.lineage.is_linked(saved.topic_id)) else { return Ok(pieces) };
+    let mut listed = Vec::new();
+    for piece in pieces {
+        let Some(offsets) =
+            piece.loss().filter(|it| matches!(it.cause, Cause::Listing(_))).map(|it| it.offsets.clone())
+        else {
+            listed.push(piece);
+            continue;
+        };
+        let mut offers = sources.parts(copy_key(saved.key()), offsets.clone(), 0, false).await?;
+        offers.retain(|part| part.end <= offsets.end && part.first_epoch <= copy.pointer.end.epoch);
+        let mut found = Vec::new();
+        let mut end = offsets.start;
+        for (number, taken) in choose(&offers, offsets.clone(), LeaderEpoch::NONE) {
+            let part = Entry { start: taken.start, ..offers[number] };
+            let batches = unless_lost(sources.objects.batches(&part).await)?;
+            let is_whole =
+                batches.is_ok_and(|it| scan(part.start, std::iter::empty(), &it).is_ok_and(|it| !it.has_gap));
+            if !is_whole || taken != (end..part.end) {
+                break;
+            }
+            end = part.end;
+            found.push(Piece::Sound(part));
+        }
+        listed.extend(if end == offsets.end { found } else { vec![piece] });
+    }
+    Ok(listed)
+}
 
 /// Replaces lost parts by those of earlier backups, as far as they have the same offsets. No piece is a page.
 pub(crate) async fn salvage_copy(

@@ -273,7 +273,7 @@ pub(crate) fn batches_within(bytes: &Bytes, offsets: &Range<Offset>) -> Bytes {
 ///
 /// A later leader epoch replaces an earlier one, and a later object an earlier one. Epochs never fall along a log, and the
 /// first is not below `epoch`.
-fn choose(offers: &[Entry], wanted: Range<Offset>, epoch: LeaderEpoch) -> Vec<(usize, Range<Offset>)> {
+pub(super) fn choose(offers: &[Entry], wanted: Range<Offset>, epoch: LeaderEpoch) -> Vec<(usize, Range<Offset>)> {
     let mut ahead: Vec<_> = offers.iter().enumerate().collect();
     ahead.sort_unstable_by_key(|(number, offer)| std::cmp::Reverse((offer.start, *number)));
     let mut begun = BinaryHeap::new();

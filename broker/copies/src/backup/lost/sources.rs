@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use ahash::{AHashMap, AHashSet};
 use futures_util::stream::{self, StreamExt};
-use weir_broker::durability::tiering::is_of_object;
+use weir_broker::durability::tiering::{copy_key, is_of_object};
 use weir_broker::partition::PartitionKey;
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Contained, Entry, Folder, HEADER_BYTES, contents_range, decode_contents};
@@ -40,7 +40,7 @@ struct Listed {
 
 pub(crate) struct Sources<'a> {
     pub(crate) objects: &'a Objects<'a>,
-    lineage: Lineage,
+    pub(super) lineage: Lineage,
     /// The partitions of which anything is remembered.
     wanted: AHashSet<PartitionKey>,
     /// The newest first.
@@ -53,6 +53,7 @@ pub(crate) struct Sources<'a> {
 
 impl<'a> Sources<'a> {
     pub(crate) fn new(objects: &'a Objects<'a>, lineage: Lineage, wanted: AHashSet<PartitionKey>) -> Self {
+        let wanted = wanted.into_iter().flat_map(|key| [key, copy_key(key)]).collect();
         Self { objects, lineage, wanted, heads: None, saved: Vec::new(), unread: None, parts: AHashMap::new() }
     }
 

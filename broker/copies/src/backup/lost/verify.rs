@@ -12,7 +12,7 @@ use super::lineage::Lineage;
 use super::loss::{Piece, losses, named, without};
 use super::objects::Objects;
 use super::output::Output;
-use super::restored::salvage_copy;
+use super::restored::{relisted, salvage_copy};
 use super::salvage::{Salvage, lost_in_tail};
 use super::sources::Sources;
 use super::survey::{Survey, manifest_of};
@@ -61,6 +61,7 @@ pub(super) async fn verify(objects: &Objects<'_>, name: HeadName) -> Result<Answ
             .run(pieces)
             .await?
         } else {
+            let pieces = relisted(&mut sources, saved, pieces).await?;
             salvage_copy(&mut sources, key, pieces).await?
         };
         let lost = losses(&pieces);

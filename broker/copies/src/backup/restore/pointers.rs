@@ -34,7 +34,7 @@ use crate::backup::lost::loss::{Cause, Loss, Piece, in_words, losses, named, wit
 use crate::backup::lost::objects::{Access, Objects, unless_lost};
 use crate::backup::lost::output::{Output, covering, pointer_to};
 use crate::backup::lost::producers::producers_at_end;
-use crate::backup::lost::restored::{abort_marker, salvage_copy};
+use crate::backup::lost::restored::{abort_marker, relisted, salvage_copy};
 use crate::backup::lost::salvage::{Salvage, batches_within, lost_in_tail};
 use crate::backup::lost::sources::Sources;
 use crate::backup::lost::survey::{Survey, Surveyed, manifest_of};
@@ -345,7 +345,12 @@ impl<'a> Writer<'a> {
         let (copied, empty): (Vec<&Saved>, Vec<&Saved>) = partitions.iter().partition(|saved| saved.copy().is_some());
         let mut pointers: Vec<_> = empty.iter().map(|it| (it.key(), covering(it.end, it.end, None))).collect();
         let objects = self.objects;
-        let surveys: Vec<_> = copied.iter().map(|saved| survey_copy(objects, saved, probing_the_last)).collect();
+        // The leaders of a restored cluster search for lost parts later. Those of a topic with a new id would find none.
+        let is_of_topic = self.image.is_none();
+        let extend = move |survey: Survey<'a>, manifest: &Manifest| {
+            if is_of_topic { survey.of_parts().probing() } else { probing_the_last(survey, manifest) }
+        };
+        let surveys: Vec<_> = copied.iter().map(|saved| survey_copy(objects, saved, extend)).collect();
         let surveys: Vec<_> = stream::iter(surveys).buffered(PARALLEL_READS).collect().await;
         let mut manifests = Vec::new();
         for (saved, pieces) in copied.iter().zip(surveys) {
@@ -353,6 +358,7 @@ impl<'a> Writer<'a> {
             if pieces.iter().any(|piece| piece.loss().is_some()) {
                 pieces = survey_copy(objects, saved, |survey, _| survey.of_parts().probing()).await?;
                 let found = losses(&pieces);
+                pieces = relisted(&mut self.sources, saved, pieces).await?;
                 pieces = salvage_copy(&mut self.sources, saved.key(), pieces).await?;
                 self.tell(saved, saved.start, &found, &losses(&pieces));
             }

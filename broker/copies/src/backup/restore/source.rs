@@ -79,8 +79,8 @@ pub fn choose_cluster(config: &mut BrokerConfig) -> Result<(), StartError> {
     let id = choose(&clusters, config.cluster_id.as_deref(), url)?;
     let mut source = BackedUpCluster::new(config, bucket, id.as_str().into());
     // This node may replace one of a cluster that was restored long ago. Otherwise the active controller checks the time.
-    source.at_ms.take_if(|_| config.quorum.is_some());
-    if let Some(head) = runtime.block_on(source.check_readable())? {
+    let has_other_time = source.at_ms.take_if(|_| config.quorum.is_some()).is_some();
+    if let Some(head) = runtime.block_on(source.check_readable())?.filter(|_| !has_other_time) {
         check_room(config, &head)?;
     }
     config.cluster_id = Some(id);

@@ -41,8 +41,10 @@ pub(super) enum RestoreError {
         time(*.0)
     )]
     NoCopy(i64),
-    #[error("the backup of {} has no offsets of that group in a topic that still exists", time(*.0))]
+    #[error("the backup of {} has no offsets of that group in a topic that still has those records", time(*.0))]
     NoOffsets(i64),
+    #[error("the backup of {} is of a history that a restore or a reclaim has left; choose another time", time(*.0))]
+    OtherHistory(i64),
     #[error(
         "not authorised: the ACLs in the backup of {} did not let this user read the topic; a user with Alter on the cluster can \
          restore it",

@@ -11,6 +11,7 @@ use weir_broker::durability::tiering::{is_lost, on_disk};
 use weir_bucket::BucketError;
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_controller::image::MetadataImage;
+use weir_controller::record::BackupId;
 use weir_coordinator::group::{CoordinatorRecord, OffsetCommitValue};
 use weir_coordinator::{CONSUMER_OFFSETS, LogRecord};
 use weir_private::topic_restore::{Committed, GroupOffsets, OffsetsOfGroup};
@@ -21,6 +22,7 @@ use super::Restorer;
 use super::error::RestoreError;
 use crate::backup::head::{Head, Saved};
 use crate::backup::lost::copy::parts_of_copy;
+use crate::backup::lost::lineage::Lineage;
 use crate::backup::lost::loss::{Cause, Loss, Piece};
 
 /// The most partitions that are read at a time, each with one part in memory.
@@ -79,10 +81,14 @@ impl Restorer {
     /// The offsets of one group in the newest backup up to `at_ms`.
     pub(super) async fn offsets_of_group(&self, group: &str, at_ms: i64) -> Result<OffsetsOfGroup, RestoreError> {
         let (backup, head) = self.heads(Some(at_ms)).await?.next().await?.ok_or(RestoreError::NoBackup)?;
-        let mut found = self.find(&head, &Wanted { group: Some(group.to_owned()), topic: None }).await?;
         let image = self.node.image();
+        // The records of another history have the same offsets.
+        if !Lineage::of(&image).has(backup.into()) {
+            return Err(RestoreError::OtherHistory(backup.cut_ms));
+        }
+        let mut found = self.find(&head, &Wanted { group: Some(group.to_owned()), topic: None }).await?;
         let topics = found.offsets.into_iter().map(|((_, topic), offsets)| (topic, offsets));
-        let topics: Vec<_> = topics.filter(|(topic, _)| is_continued(&head.image, &image, topic)).collect();
+        let topics: Vec<_> = topics.filter(|(topic, _)| is_continued((backup, &head.image), &image, topic)).collect();
         if topics.is_empty() {
             return Err(found.lost.pop().map_or(RestoreError::NoOffsets(backup.cut_ms), RestoreError::Store));
         }
@@ -140,11 +146,12 @@ fn is_of(value: &OffsetCommitValue, topic_id: TopicId) -> bool {
     value.topic_id.is_nil() || value.topic_id == topic_id
 }
 
-/// Whether the topic of this name is the one that it was `then`, or was restored from that.
-fn is_continued(then: &MetadataImage, now: &MetadataImage, name: &str) -> bool {
-    then.topic_id(name).zip(now.topic_id(name)).is_some_and(|(former, present)| {
-        former == present || now.bucket().origin(present).is_some_and(|origin| origin.ancestors.contains(&former))
-    })
+/// Whether the topic of this name is that of a backup, or was restored from that backup or a later one.
+fn is_continued((backup, then): (BackupId, &MetadataImage), now: &MetadataImage, name: &str) -> bool {
+    let Some((former, present)) = then.topic_id(name).zip(now.topic_id(name)) else { return false };
+    let origin = now.bucket().origin(present);
+    former == present
+        || origin.is_some_and(|origin| origin.ancestors.first() == Some(&former) && backup <= origin.backup)
 }
 
 impl Replay {

@@ -306,13 +306,13 @@ metrics! {
         TOPIC_BUCKET_PENDING_BYTES = Gauge "weir_topic_bucket_pending_bytes" [topic];
         /// Records of the topic that wait for upload, in the partitions that this broker leads.
         TOPIC_BUCKET_PENDING_RECORDS = Gauge "weir_topic_bucket_pending_records" [topic];
-        /// Size of all objects of tiered topics at the last sweep. Only on the broker that sweeps the bucket.
+        /// Size of all objects with records of tiered topics and of backups, at the last sweep. Only on the broker that sweeps the bucket.
         BUCKET_STORED = Gauge "weir_bucket_stored_bytes";
-        /// Size of the unexpired records of tiered topics at the last sweep. Only on the broker that sweeps.
+        /// Size of the unexpired records of tiered topics and of the newest backup, at the last sweep. Only on the broker that sweeps.
         BUCKET_LIVE = Gauge "weir_bucket_live_bytes";
         /// Size of the objects that only retained backups need, at the last sweep. Only on the broker that sweeps.
         BUCKET_KEPT = Gauge "weir_bucket_kept_bytes";
-        /// Size of the backups' own objects at the last sweep. Only on the broker that sweeps.
+        /// Size of the backups' metadata at the last sweep. Only on the broker that sweeps.
         BUCKET_BACKUP = Gauge "weir_bucket_backup_bytes";
         /// Unix time before which the newest complete backup has every write. Absent without a backup.
         BACKUP_TIMESTAMP = Gauge "weir_backup_timestamp_seconds";

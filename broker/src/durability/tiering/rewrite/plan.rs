@@ -24,6 +24,8 @@ pub(super) struct Limits {
     span_ms: i64,
     /// Parts that are older expire so soon that copying them gains nothing.
     expiring_ms: i64,
+    /// Parts that are older have outlived their retention, as those of a copy do until their segment is deleted.
+    overdue_ms: i64,
     now_ms: i64,
 }
 
@@ -37,12 +39,14 @@ impl Limits {
             bytes: MERGED_BYTES.min(config.segment_bytes.into()).min(share(config.retention_bytes).cast_unsigned()),
             span_ms: share(config.retention_ms).min(config.segment_ms),
             expiring_ms: lasts_ms.map_or(i64::MIN, |ms| now_ms.saturating_sub(ms)),
+            overdue_ms: retention(config.retention_ms)
+                .map_or(i64::MIN, |ms| now_ms.saturating_sub(ms.saturating_add(ms / RETENTION_SHARE))),
             now_ms,
         }
     }
 
     pub(super) fn expires_soon(&self, entry: &Entry) -> bool {
-        entry.newest_ms < self.expiring_ms
+        (self.overdue_ms..self.expiring_ms).contains(&entry.newest_ms)
     }
 
     /// Splits `parts`, which are in the order of their offsets, into the longest runs that can each become one part.
@@ -99,7 +103,8 @@ mod tests {
 
     use super::*;
 
-    const FOR_EVER: Limits = Limits { bytes: MERGED_BYTES, span_ms: i64::MAX, expiring_ms: i64::MIN, now_ms: 0 };
+    const FOR_EVER: Limits =
+        Limits { bytes: MERGED_BYTES, span_ms: i64::MAX, expiring_ms: i64::MIN, overdue_ms: i64::MIN, now_ms: 0 };
 
     /// Consecutive parts with these sizes and times.
     fn parts(all: &[(u64, i64)]) -> Vec<Entry> {

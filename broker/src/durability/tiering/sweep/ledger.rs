@@ -277,6 +277,7 @@ mod tests {
                 dead_bytes,
                 measured: 0,
                 holds_deleted: deleted == Some(random),
+                holds_dead_copy: false,
                 has_parts: true,
                 is_stale: false,
             };

@@ -2,16 +2,21 @@
 
 use std::cmp::Reverse;
 
+use ahash::AHashSet;
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Contained, Entry, Folder, HEADER_BYTES, contents_range, decode_contents};
+use weir_config::in_metadata::topic_config;
 use weir_controller::image::BucketImage;
 use weir_protocol::bucket::ObjectId;
 use weir_protocol::ids::Offset;
 
 use crate::durability::tiering::decide::{manifest_over, manifests_over};
 use crate::durability::tiering::loader::Asker;
-use crate::durability::tiering::{Tiering, is_of_object};
+use crate::durability::tiering::{Tiering, copy_key, is_of_object};
 use crate::partition::PartitionKey;
+
+/// An object with no more live bytes is cheap to rewrite.
+const SMALL_OBJECT_BYTES: u32 = 1 << 20;
 
 /// A part or a page that keeps its object, by its log and its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +52,7 @@ pub(in crate::durability::tiering) struct Survey {
     pub(super) dead_bytes: u32,
     /// Whether it holds records of a topic that was deleted, or is no longer tiered.
     pub(super) holds_deleted: bool,
-    /// Whether it holds records that a backup's copy no longer has.
+    /// Whether it is rewritten for records that a backup's copy no longer has: they are of a compacted topic, or it is small.
     pub(super) holds_dead_copy: bool,
     /// Whether some parts count as live only because they have not expired.
     pub(super) is_estimate: bool,
@@ -77,6 +82,7 @@ pub(in crate::durability::tiering) async fn survey(
 ) -> Result<Survey, BucketError> {
     let loader = &tiering.upkeep;
     let mut survey = Survey::default();
+    let mut dead_copies = AHashSet::new();
     for item in contents {
         let mut is_live = false;
         for (key, at) in manifests_over(image, item) {
@@ -115,8 +121,15 @@ pub(in crate::durability::tiering) async fn survey(
         *sum = sum.saturating_add(item.length);
         if !is_live && item.level == 0 {
             survey.holds_deleted |= image.pointer(item.topic_id, item.partition).is_none();
-            survey.holds_dead_copy |= tiering.copy((item.topic_id, item.partition)).is_some();
+            let key = (item.topic_id, item.partition);
+            dead_copies.extend(tiering.copy(key).map(|_| copy_key(key).0));
         }
     }
+    let node = &tiering.node;
+    let now = node.image();
+    survey.holds_dead_copy = dead_copies.into_iter().filter_map(|topic_id| now.topic(topic_id)).any(|topic| {
+        survey.live_bytes <= SMALL_OBJECT_BYTES
+            || topic_config(node.id(), &node.settings, &now, &topic.name).log.cleanup.compact
+    });
     Ok(survey)
 }

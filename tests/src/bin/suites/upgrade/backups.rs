@@ -1,13 +1,13 @@
 //! Backups through an upgrade and the way back. The two releases store their copies in different forms.
 
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::Value;
 use weir_tests::cluster::{Cluster, NodeOptions};
 use weir_tests::load::AnyError;
-use weir_tests::paths;
+use weir_tests::process::output_of;
 use weir_tests::verdict::Verdict;
+use weir_tests::weir::command;
 
 use crate::upgrade::nodes::{self, Version};
 
@@ -103,11 +103,5 @@ impl Site<'_> {
 
 /// Runs a command, and returns its output.
 fn weir(cluster: &Cluster, line: &str) -> Result<String, AnyError> {
-    let mut command = Command::new(paths::weir_binary());
-    let output =
-        command.args(line.split_whitespace()).env_clear().env("WEIR_BOOTSTRAP", cluster.bootstrap()).output()?;
-    if !output.status.success() {
-        return Err(format!("weir {line}: {}", String::from_utf8_lossy(&output.stderr)).into());
-    }
-    Ok(String::from_utf8(output.stdout)?)
+    Ok(output_of(&mut command(&cluster.bootstrap(), line.trim_end()))?)
 }
