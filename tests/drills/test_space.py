@@ -1,5 +1,6 @@
 """The bucket stays as small as its data, and no rewrite changes what a consumer gets."""
 
+import itertools
 import re
 from contextlib import closing, suppress
 
