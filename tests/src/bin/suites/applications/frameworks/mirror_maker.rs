@@ -63,6 +63,7 @@ pub(super) fn exactly_once(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyE
     nodes::kill_each(&mut source, |fault| output.catch_up(&format!("{fault} of the source")))?;
     nodes::kill_each(&mut target, |fault| output.catch_up(&format!("{fault} of the target")))?;
 
+        copy_past_the_backlog(&mut output)?;
     let copies = output.check_exactly_once(verdict)?;
     check_copy(&source, &mut target, &copies, verdict)?;
     Ok(mirror_maker.check_runs()?)
@@ -72,6 +73,7 @@ pub(super) fn exactly_once(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyE
 pub(super) fn small(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let (source, mut target) = (nodes::start(&dir.join("source"), &[])?, nodes::start(&dir.join("target"), &[])?);
     let (mut mirror_maker, mut output) = begin(dir, &source, &target)?;
+        copy_past_the_backlog(&mut output)?;
     let copies = output.check_each_number(verdict)?;
     check_copy(&source, &mut target, &copies, verdict)?;
     Ok(mirror_maker.check_runs()?)
@@ -86,6 +88,11 @@ fn begin(dir: &Path, source: &Cluster, target: &Cluster) -> Result<(Application,
     let mut output = Output::follow(&target.bootstrap(), MIRRORED, sender)?;
     output.catch_up("the start")?;
     Ok((mirror_maker, output))
+}
+
+/// MirrorMaker writes few offset syncs for a backlog, and none for some partitions. So the groups' places must lie after it.
+fn copy_past_the_backlog(output: &mut Output) -> Result<(), AnyError> {
+    output.catch_up("the backlog")
 }
 
 /// Compares records, offsets of groups and settings in both clusters, and checks the nodes' logs.
