@@ -83,6 +83,16 @@ fn a_voter_of_an_earlier_release_holds_the_feature_back_until_it_is_upgraded() {
 }
 
 #[test]
+fn a_cluster_that_forms_with_a_voter_of_an_earlier_release_starts_without_the_feature() {
+    let mut quorum = Quorum::of(3);
+    (1..=2).for_each(|number| quorum.node_mut(number).has_groups = true);
+    quorum.start_all();
+    assert_eq!(quorum.group_version(quorum.leader()), 0);
+    quorum.upgrade(3);
+    quorum.wait_for_group_version(1);
+}
+
+#[test]
 fn the_last_restart_of_an_upgrade_leaves_the_way_back_open_until_an_operator_finalizes() {
     let mut quorum = Quorum::running(1);
     quorum.node_mut(1).waits_a_day = true;
@@ -119,10 +129,11 @@ fn a_silent_voter_holds_the_feature_back_and_delays_no_request() {
 #[test]
 fn a_broker_of_an_earlier_release_holds_the_feature_back_until_it_is_unregistered() {
     let mut quorum = Quorum::running(3);
-    quorum.register_broker();
+        quorum.register_broker();
+    let surveys = quorum.surveys();
     (1..=3).for_each(|number| quorum.upgrade(number));
     quorum.create("meanwhile");
-    assert_eq!((quorum.group_version(quorum.leader()), quorum.surveys()), (0, 0));
+    assert_eq!((quorum.group_version(quorum.leader()), quorum.surveys()), (0, surveys));
     quorum.submit(quorum.node(quorum.leader()), UnregisterBrokerRequest { broker: BROKER }.into()).unwrap();
     quorum.wait_for_group_version(1);
 }

@@ -1,4 +1,4 @@
-//! Survey of the feature levels that the other controllers support, made when a level is to be finalized.
+//! Survey of the feature levels that the other controllers support, made when a cluster forms or a level is to be finalized.
 //!
 //! Brokers report their levels when they register. Controllers do not register in Weir; they know each other only from
 //! the membership. So the active controller asks them when a level is to be finalized, and stores no answer. Kafka has

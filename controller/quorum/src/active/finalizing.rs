@@ -34,7 +34,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(crate) struct Finalizing {
     /// `None` without peers.
-    survey: Option<FeatureSurvey>,
+    pub(super) survey: Option<FeatureSurvey>,
     due: Option<Instant>,
     /// The survey in progress. No round begins before it ends.
     asking: Option<JoinHandle<Vec<ControllerFeatures>>>,
