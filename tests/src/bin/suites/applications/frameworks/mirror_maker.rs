@@ -152,7 +152,9 @@ fn check_translation(
     copies: &[Record],
     verdict: &mut Verdict,
 ) -> Result<(), AnyError> {
-    let is_near = |offsets: &[i64]| unread(copies, offsets).len() <= expected.len() * 8;
+        let is_near = |offsets: &[i64]| {
+        offsets.iter().all(|offset| *offset >= 0) && unread(copies, offsets).len() <= expected.len() * 8
+    };
     let offsets = translated.wait_until(is_near)?;
     let found = unread(copies, &offsets);
     println!("frameworks:   a group with {} records to read has {} in the target", expected.len(), found.len());
