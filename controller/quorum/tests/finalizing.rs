@@ -129,7 +129,7 @@ fn a_silent_voter_holds_the_feature_back_and_delays_no_request() {
 #[test]
 fn a_broker_of_an_earlier_release_holds_the_feature_back_until_it_is_unregistered() {
     let mut quorum = Quorum::running(3);
-        quorum.register_broker();
+    quorum.register_broker();
     let surveys = quorum.surveys();
     (1..=3).for_each(|number| quorum.upgrade(number));
     quorum.create("meanwhile");

@@ -63,7 +63,7 @@ pub(super) fn exactly_once(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyE
     nodes::kill_each(&mut source, |fault| output.catch_up(&format!("{fault} of the source")))?;
     nodes::kill_each(&mut target, |fault| output.catch_up(&format!("{fault} of the target")))?;
 
-        copy_past_the_backlog(&mut output)?;
+    copy_past_the_backlog(&mut output)?;
     let copies = output.check_exactly_once(verdict)?;
     check_copy(&source, &mut target, &copies, verdict)?;
     Ok(mirror_maker.check_runs()?)
@@ -73,7 +73,7 @@ pub(super) fn exactly_once(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyE
 pub(super) fn small(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let (source, mut target) = (nodes::start(&dir.join("source"), &[])?, nodes::start(&dir.join("target"), &[])?);
     let (mut mirror_maker, mut output) = begin(dir, &source, &target)?;
-        copy_past_the_backlog(&mut output)?;
+    copy_past_the_backlog(&mut output)?;
     let copies = output.check_each_number(verdict)?;
     check_copy(&source, &mut target, &copies, verdict)?;
     Ok(mirror_maker.check_runs()?)
@@ -152,7 +152,7 @@ fn check_translation(
     copies: &[Record],
     verdict: &mut Verdict,
 ) -> Result<(), AnyError> {
-        let is_near = |offsets: &[i64]| {
+    let is_near = |offsets: &[i64]| {
         offsets.iter().all(|offset| *offset >= 0) && unread(copies, offsets).len() <= expected.len() * 8
     };
     let offsets = translated.wait_until(is_near)?;
