@@ -652,14 +652,15 @@ def test_a_purged_trim_is_restored_from_a_backup_and_stays_restored(site):
     cluster = site.start(settings=UNDO)
     written = cluster.write(cluster.create("orders", TIERED), values("order", 30))
     cluster.until_uploaded("orders", off_disk=True)
-    site.bucket.until_backups()
+    before = cluster.json("backup", "create")["time"]
     cluster.weir("topic", "trim", "orders", "--before", 20, "--purge")
     site.bucket.until_backups()
 
-    assert cluster.json("topic", "restore", "orders")["backup"]
-    assert cluster.read("orders") == written
+    assert cluster.json("topic", "restore", "orders", "--at", before, "--as", "orders-before")["backup"]
+    assert cluster.read("orders-before") == written
     restart(cluster)
-    assert cluster.read("orders") == written
+    assert (cluster.read("orders-before"), cluster.read("orders")) == (written, written[20:])
+
 
 
 @needs_faketime
