@@ -160,7 +160,7 @@ fn remove_soon(shared: &Shared, path: PathBuf) {
 
 enum Removable {
     Folder(Key),
-    /// Those below this offset.
+    /// The hidden segments of a log that end at or below this offset.
     Segments(Arc<Log>, Offset),
 }
 

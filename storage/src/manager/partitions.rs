@@ -165,7 +165,7 @@ pub(super) fn place_by_room(directories: &[Arc<Directory>]) -> Option<Uuid> {
     least_loaded(&Vec::from_iter(serving.iter().map(load))).map(|index| serving[index].id)
 }
 
-/// Of directories with their partitions and free bytes, the first with the fewest partitions for its room. The replica's
+/// Returns the index of the directory with the fewest partitions per free byte; each is given as these two numbers. The replica's
 /// size is not known, so several replicas that arrive together are divided as the room is.
 fn least_loaded(directories: &[(usize, u64)]) -> Option<usize> {
     /// Room counts in these parts of the largest, so directories on one disk are equal.
