@@ -605,21 +605,27 @@ def test_users_acls_and_quotas_come_back_and_only_an_operator_sees_the_changes_o
     assert "orders" in cluster.weir("topic", "list", user=ada)
 
 
-def test_an_unclean_election_sets_the_truncated_records_aside(site):
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_an_unclean_election_sets_the_truncated_records_aside(site, end):
     cluster = site.start(nodes=5, settings=NO_BUCKET)
     admin = AdminClient(cluster.config())
     results(admin.create_topics([NewTopic("orders", 1, replica_assignment=[[4, 5]], config={"min.insync.replicas": "1"})]))
     cluster.write("orders", values("both", 10))
     cluster.nodes[5].stop()
     cluster.write("orders", values("only-one", 10))
-    cluster.nodes[4].stop()
+    getattr(cluster.nodes[4], end)()
     cluster.nodes[5].start()
     eventually(lambda: cluster.attempt("partition", "elect", "orders-0", "--unclean")[0] == 0)
     cluster.write("orders", values("later", 1))
     cluster.start()
 
     eventually(lambda: b"later-0" in cluster.nodes[4].segments("orders"))
-    assert files_hold(cluster.nodes[4].data.glob("orders-0.*-hidden/*.log"), b"only-one-9")
+    [tail] = cluster.nodes[4].data.glob("orders-0.*-hidden/*.log")
+    assert all(value in tail.read_bytes() for value in values("only-one", 10))
+    assert b"both" not in tail.read_bytes()
+
+    cluster.weir("topic", "delete", "orders", "--purge", "--yes")
+    eventually(lambda: not tail.exists())
 
 
 @pytest.mark.parametrize(

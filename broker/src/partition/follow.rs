@@ -201,15 +201,17 @@ impl Partition {
         self.as_follower(fetched, |held, _| {
             let log = held.log();
             let high_watermark = log.high_watermark();
-            if to.max(log.log_start_offset()) < high_watermark {
+            let first = to.max(log.log_start_offset());
+            if first < high_watermark {
                 // Happens only after an unclean election, or a power cut that took unflushed records.
                 tracing::warn!(partition = %self.topic_partition(), %to, %high_watermark, "the leader lacks records that were committed: they are truncated here too");
-                if !self.is_copy() {
-                    match self.local.logs.set_tail_aside(log, to.max(log.log_start_offset())) {
-                        Ok(None) => {}
-                        Ok(Some(path)) => tracing::warn!(path = %path.display(), "they are kept for undo.retention.ms, and `weir log dump` reads them"),
-                        Err(error) => tracing::warn!(%error, "they cannot be set aside"),
-                    }
+            }
+            // A replica's high watermark lags, most of all after a crash. So any of its records may have been acknowledged.
+            if first < log.log_end_offset() && !self.is_copy() {
+                match self.local.logs.set_tail_aside(log, first) {
+                    Ok(None) => {}
+                    Ok(Some(path)) => tracing::info!(path = %path.display(), "records that the leader lacks are kept for undo.retention.ms, and `weir log dump` reads them"),
+                    Err(error) => tracing::warn!(partition = %self.topic_partition(), %error, "cannot keep the records that the leader lacks"),
                 }
             }
             if let Some(end) = self.rewound_bucket_end(log) {

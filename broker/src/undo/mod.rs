@@ -88,11 +88,11 @@ async fn remove_final(broker: &Broker, image: &MetadataImage, now_ms: i64) {
     }
     let undo_ms = broker.administration.undo_ms();
     broker.logs.remove_hidden(|folder: &HiddenFolder| {
-        if folder.is_tail {
-            return folder.since_ms.saturating_add(undo_ms) <= now_ms;
-        }
         // The present metadata are at least as new as the folder.
         let image = broker.image();
+        if folder.is_tail {
+            return folder.since_ms.saturating_add(undo_ms) <= now_ms || !image.keeps_topic(folder.topic_id);
+        }
         let is_back =
             image.partition(folder.topic_id, folder.partition).is_some_and(|it| it.replicas.contains(&broker.id()));
         !is_back && !image.undo().hides_topic(folder.topic_id)

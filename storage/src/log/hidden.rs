@@ -2,15 +2,18 @@
 //!
 //! The owner sets the visible start, and sets it again after a restart. Everything else in the log goes by the stored start.
 
+use std::io;
+use std::path::Path;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use parking_lot::Mutex;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
+use super::encrypt::COPIED_PIECE_BYTES;
 use super::state::State;
 use super::{Log, StorageError};
-use crate::segment::SegmentFile;
+use crate::segment::Segment;
 
 /// The first records of a log, which are hidden.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,14 +122,27 @@ impl Log {
         (state.base_offset_at(count), state.sealed[..count].iter().map(|sealed| u64::from(sealed.size)).sum())
     }
 
-    /// Copies the segments with records from `offset` on into `folder`. Returns their size.
-    pub(crate) fn copy_tail(&self, offset: Offset, folder: &std::path::Path) -> std::io::Result<u64> {
+    /// Copies the batches from the one that holds `offset` on into `folder`, a file for each segment.
+    pub(crate) fn copy_tail(&self, offset: Offset, folder: &Path) -> io::Result<()> {
         let _segments = self.lock_segments()?;
-        let paths: Vec<_> = {
+        let views = {
             let state = self.lock_answering()?;
-            let views = (state.segment_index(offset)..=state.sealed.len()).map(|index| state.view(index));
-            views.filter(|view| view.size > 0).map(|view| view.segment.path(&state.dir, SegmentFile::Log)).collect()
+            Vec::from_iter((state.segment_index(offset)..=state.sealed.len()).map(|index| state.view(index)))
         };
-        paths.iter().filter_map(|path| Some(std::fs::copy(path, folder.join(path.file_name()?)))).sum()
+        let keyring = self.context.keyring();
+        for view in views {
+            let Some(first) = self.locate(&view, offset.max(view.segment.base_offset))? else { continue };
+            let from = view.data(self)?;
+            let copy = Segment::salted(Offset(first.header.base_offset), keyring.map(|keyring| keyring.new_salt()));
+            let to = copy.data(folder, &self.context, true)?;
+            let mut buffer = vec![0; COPIED_PIECE_BYTES.min(view.size - first.position) as usize];
+            for position in (first.position..view.size).step_by(COPIED_PIECE_BYTES as usize) {
+                let piece = &mut buffer[..(view.size - position).min(COPIED_PIECE_BYTES) as usize];
+                from.read_exact_at(piece, u64::from(position))?;
+                to.write_all_at(piece, u64::from(position - first.position))?;
+            }
+            copy.close();
+        }
+        Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Folders that are kept for an undo, and the removal of all that is hidden from a disk that fills.
 //!
-//! A hidden folder is a partition of a deleted topic, or the committed end of a log that an unclean election has truncated.
+//! A hidden folder is a partition of a deleted topic, or the end of a log that a follower has truncated.
 //! It has one more file than a partition, [`NOTE_FILE`]:
 //!
 //! ```text
@@ -46,8 +46,8 @@ pub struct HiddenFolder {
     size_bytes: u64,
 }
 
-/// The key of a hidden folder: its topic, its partition, and the time of a tail.
-pub(super) type Key = (TopicId, PartitionIndex, Option<i64>);
+/// The key of a hidden folder: its topic, its partition, and the time and first offset of a tail.
+pub(super) type Key = (TopicId, PartitionIndex, Option<(i64, Offset)>);
 
 impl HiddenFolder {
     /// A partition with these offsets, which is about to be renamed.
@@ -96,7 +96,7 @@ impl HiddenFolder {
     fn register(self, shared: &Shared) {
         let files = fs::read_dir(&self.path).into_iter().flatten().flatten();
         let size_bytes = files.filter_map(|file| Some(file.metadata().ok()?.len())).sum();
-        let key = (self.topic_id, self.partition, self.is_tail.then_some(self.since_ms));
+        let key = (self.topic_id, self.partition, self.is_tail.then_some((self.since_ms, self.offsets.start)));
         let earlier = shared.hidden.lock().insert(key, Self { size_bytes, ..self });
         earlier.into_iter().for_each(|earlier| remove_soon(shared, earlier.path));
         shared.alarm.ring();
@@ -236,7 +236,7 @@ impl LogManager {
         }
     }
 
-    /// Copies the committed records of `log` from `offset` on into a hidden folder, if the disk has room. Returns that folder.
+    /// Copies the records of `log` from `offset` on into a hidden folder, if the disk has room. Returns that folder.
     pub fn set_tail_aside(&self, log: &Log, offset: Offset) -> io::Result<Option<PathBuf>> {
         let shared = &self.shared;
         let Some(directory) = shared.directory_of(log).filter(|_| !log.context().is_crowded()) else { return Ok(None) };
