@@ -324,7 +324,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} keeps retrying"
-          description: "A service is unavailable or rejects requests. `weir delivery describe {{ $labels.delivery }}` names it. Retention waits only for delivery.retention.hold.ms."
+          description: "A service is unavailable or rejects requests. `weir delivery describe {{ $labels.delivery }}` names it. Retention waits for it until a disk is nearly full."
 
       - alert: WeirDeliveryFallsBehind
         expr: |
@@ -348,7 +348,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} has missed records"
-          description: "They were deleted before it read them. Raise the topic's retention, or delivery.retention.hold.ms."
+          description: "They were deleted before it read them: by a trim, on a nearly full disk, or after delivery.retention.hold.ms."
 
       - alert: WeirLinkHasProblems
         expr: max by (job, link) (weir_link_problems) > 0

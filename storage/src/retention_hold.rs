@@ -35,3 +35,8 @@ pub fn extra_ms(holds: &[RetentionHold], end: Offset) -> i64 {
 pub fn spared_ms(holds: &[RetentionHold], end: Offset) -> Option<i64> {
     holds.iter().filter(|hold| hold.is_firm && hold.from < end).map(|hold| hold.extra_ms).max()
 }
+
+/// The holds that are part of a record's ordinary life.
+pub fn without_firm(holds: &[RetentionHold]) -> Vec<RetentionHold> {
+    holds.iter().filter(|hold| !hold.is_firm).copied().collect()
+}

@@ -22,6 +22,11 @@ def values(cluster, topic):
     return [record["value"] for record in records(cluster, topic)]
 
 
+def work(cluster, queue):
+    """The values of the jobs that a queue has, which are finished afterwards."""
+    return cluster.weir("consume", "--queue", queue, "-e").split()
+
+
 def test_a_letter_is_corrected_or_discarded_and_no_redrive_sends_it_again(laptop):
     queue, visitor = with_letters(laptop, ["a", "b", "typo", "junk"]), laptop.visitor()
     letters = f"topics/dlq.{queue}/dead-letters/0"
@@ -38,8 +43,8 @@ def test_a_letter_is_corrected_or_discarded_and_no_redrive_sends_it_again(laptop
 
     assert "redrove 1 dead letter" in laptop.weir("queue", "redrive", queue, "--max", 1)
     assert "redrove 1 dead letter" in laptop.weir("queue", "redrive", queue)
-    assert values(laptop, queue)[4:] == ["fixed", "a", "b"] and records(laptop, queue)[4]["headers"] == []
-    assert dead(laptop, queue) == 0
+    assert values(laptop, queue)[4:] == ["fixed"] and records(laptop, queue)[4]["headers"] == []
+    assert dead(laptop, queue) == 0 and work(laptop, queue) == ["a", "b", "fixed"]
 
 
 def test_simultaneous_retries_send_a_letter_once_and_its_mark_outlives_a_restart(new_cluster):
@@ -53,8 +58,9 @@ def test_simultaneous_retries_send_a_letter_once_and_its_mark_outlives_a_restart
     listed = eventually(lambda: cluster.json("dead-letter", "list", "--queue", queue))
     assert [(it["letter"], it["state"]) for it in listed] == [("1", "settled"), ("0", "dead")]
     assert cluster.json("dead-letter", "show", 0, "--queue", queue)["record"]["value"] == "a"
+    assert work(cluster, queue) == ["b"]
     cluster.weir("queue", "redrive", queue)
-    assert values(cluster, queue) == ["a", "b", "b", "a"]
+    assert work(cluster, queue) == ["a"]
 
 
 def test_send_again_of_a_letter_retries_it(laptop):
@@ -62,7 +68,7 @@ def test_send_again_of_a_letter_retries_it(laptop):
     form = f"topics/dlq.{queue}/records/0/0/again"
     assert visitor.get(form).select("[name=to]")[0]["value"] == queue
     assert visitor.act(form, to=queue).status == 200
-    assert dead(laptop, queue) == 0 and values(laptop, queue) == ["a", "a"] and len(records(laptop, f"dlq.{queue}")) == 1
+    assert dead(laptop, queue) == 0 and work(laptop, queue) == ["a"] and len(records(laptop, f"dlq.{queue}")) == 1
 
 
 def test_a_letter_replaces_no_later_record_of_a_compacted_topic(laptop):
@@ -79,6 +85,6 @@ def test_a_letter_replaces_no_later_record_of_a_compacted_topic(laptop):
 def test_a_form_that_writes_to_a_topic_names_its_deliveries_and_asks(laptop):
     queue, visitor = with_letters(laptop, ["a"]), laptop.visitor()
     scenes.delivery(laptop, f"{queue}-hook", queue)
-    for form in (f"queues/{queue}/redrive", f"topics/dlq.{queue}/dead-letters/0/0/retry"):
-        assert f"{queue}-hook" in visitor.get(form) and visitor.act(form).status == 400
-    assert values(laptop, queue) == ["a"]
+    form = f"topics/dlq.{queue}/dead-letters/0/0/retry"
+    assert f"{queue}-hook" in visitor.preview(form, value="fixed") and visitor.act(form, value="fixed").status == 400
+    assert visitor.act(f"queues/{queue}/redrive").status == 200 and values(laptop, queue) == ["a"]

@@ -3,6 +3,7 @@
 import csv
 import json
 import os
+import shutil
 import signal
 import subprocess
 import threading
@@ -297,6 +298,20 @@ def test_a_commit_outlives_its_records_and_its_options(laptop, s3, db, endpoint)
     files.command("resume")
     *old, new = files.settled(11)
     assert numbers(db, old) + numbers(db, [new], "parquet") == list(range(11))
+
+
+def test_a_delivery_that_is_created_again_writes_no_record_twice(laptop, db):
+    topic = filled(laptop, numbered(range(10)))
+    Files(laptop, topic).settled(10)
+    laptop.weir("delivery", "delete", topic, "--yes")
+    laptop.produce(topic, numbered(range(10, 20)))
+    files = Files(laptop, topic)
+    assert sorted(n for (n,) in db.execute(READERS["jsonl"], [files.settled(20)]).fetchall()) == list(range(20))
+
+    # Without its files, it begins anew.
+    files.command("delete", "--yes")
+    shutil.rmtree(files.place)
+    assert len(db.execute(READERS["jsonl"], [Files(laptop, topic).settled(20)]).fetchall()) == 20
 
 
 def test_delete_finishes_the_last_commit(laptop, s3, db, endpoint):

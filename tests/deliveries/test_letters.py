@@ -37,7 +37,7 @@ def values(cluster, name):
 def test_each_record_has_one_row_after_rollbacks_and_redrives(laptop, s3, new_endpoint):
     feed = SharedFeed(laptop, s3, new_endpoint)
     laptop.produce(feed.topic, ["{}", "bad 1"])
-    feed.create("--columns", "bytes", MASK, *feed.options)
+    feed.create("--columns", "bytes", *MASK, *feed.options)
     counted(laptop, feed.topic, records=1, dead_letters=1)
     first = feed.table().current_snapshot().snapshot_id
     for count in (2, 3):
@@ -64,7 +64,7 @@ def test_a_redrive_brings_back_no_erased_key_and_no_expired_row(laptop):
     old_ms = int(time.time() * 1000) - 7_200_000
     sent = [{"key": "ann", "value": "{}"}, *({"key": key, "value": "bad"} for key in ("ann", '{"a": 1, "b": 2}', "bob"))]
     laptop.produce(feed.topic, [*sent, {"key": "cy", "value": "bad", "timestamp": old_ms}])
-    feed.create("--columns", "bytes", MASK, "--keep-rows", "1h")
+    feed.create("--columns", "bytes", *MASK, "--keep-rows", "1h")
     counted(laptop, feed.topic, records=1, dead_letters=4)
     assert "will skip them" in feed.command("erase", "--key", "ann", "--yes", check=False).stderr
     feed.command("erase", "--key", '{"b":2,"a":1}', "--yes")
@@ -80,7 +80,7 @@ def test_a_redrive_brings_back_no_erased_key_and_no_expired_row(laptop):
 def test_a_forged_letter_adds_no_row_and_fails_the_command(laptop):
     feed = Feed(laptop, partitions=1)
     laptop.produce(feed.topic, ["bad"])
-    feed.create("--columns", "bytes", MASK)
+    feed.create("--columns", "bytes", *MASK)
     counted(laptop, feed.topic, dead_letters=1)
     dead = f"{feed.topic}.dead-letters"
     letter = consume(laptop, dead, 1)[0]
@@ -94,7 +94,7 @@ def test_a_topic_without_compaction_gets_every_event(secured):
     source, events, states = secured.topic(), secured.topic("events"), secured.topic("states")
     secured.produce(source, [{"key": "a", "value": value} for value in ("bad", "{}")])
     for target, options, outcome in [(events, [], "delivered"), (states, ["--skip-superseded"], "superseded")]:
-        secured.weir("delivery", "create", target, "--topic", source, "--to-topic", target, MASK)
+        secured.weir("delivery", "create", target, "--topic", source, "--to-topic", target, *MASK)
         counted(secured, target, records=1, dead_letters=1)
         secured.weir("delivery", "alter", target, "--unset", "omit")
         assert redrive(secured, target, *options)[1] == {outcome: 1}
@@ -124,7 +124,7 @@ def test_a_kill_after_a_commit_loses_no_count(new_cluster, step):
     topic = cluster.topic()
     kind = step.partition("-")[0]
     target = ["--to-topic", cluster.topic("target")] if kind == "topic" else [f"--{kind}", "--interval", "1s"]
-    cluster.weir("delivery", "create", topic, *target, MASK)
+    cluster.weir("delivery", "create", topic, *target, *MASK)
     dies_at(cluster, step, lambda: cluster.produce(topic, ['{"n": 1}', "bad", '{"n": 2}'], {"linger.ms": 1000}))
     assert counted(cluster, topic, records=2, dead_letters=1)["letters_to_redrive"] == 1
 
@@ -133,7 +133,7 @@ def test_a_kill_after_a_commit_loses_no_count(new_cluster, step):
 def test_files_get_no_record_twice_if_its_letter_is_late_or_uncommitted(new_cluster):
     cluster = new_cluster()
     name, dead = cluster.topic(), cluster.topic(settings={"max.message.bytes": 100})
-    cluster.weir("delivery", "create", name, "--files", "--interval", "1s", "--dead-letters", dead, MASK)
+    cluster.weir("delivery", "create", name, "--files", "--interval", "1s", "--dead-letters", dead, *MASK)
 
     # The letter is announced and not written, as by a frozen node that may yet write it.
     cluster.produce(name, ["bad 0"])
@@ -141,7 +141,7 @@ def test_files_get_no_record_twice_if_its_letter_is_late_or_uncommitted(new_clus
     cluster.weir("delivery", "alter", name, "--unset", "omit")
     cluster.weir("topic", "alter", dead, "--set", "max.message.bytes=100000")
     counted(cluster, name, records=0, dead_letters=1)
-    cluster.weir("delivery", "alter", name, MASK)
+    cluster.weir("delivery", "alter", name, *MASK)
 
     # This letter is written and not committed. The first new start delivers its record, and the second begins after it.
     def write_and_lose_the_commit():
@@ -168,7 +168,7 @@ def test_files_get_no_record_twice_if_its_letter_is_late_or_uncommitted(new_clus
 
 def test_files_do_not_return_to_a_topic_that_may_have_an_uncommitted_letter(laptop):
     name, first, second = laptop.topic(), laptop.topic(settings={"max.message.bytes": 100}), laptop.topic()
-    laptop.weir("delivery", "create", name, "--files", "--interval", "1s", "--dead-letters", first, MASK)
+    laptop.weir("delivery", "create", name, "--files", "--interval", "1s", "--dead-letters", first, *MASK)
     laptop.produce(name, ["bad"])
     until(laptop, name, status="waiting")
     laptop.weir("delivery", "alter", name, "--dead-letters", second, "--unset", "omit")

@@ -1,12 +1,15 @@
 """The checks and counts of masks and filters, and the choice of schemas."""
 
+import hashlib
 import json
 import struct
 from pathlib import Path
 
+from calls import deliver, letters
 from feeds import Feed
 from harness import eventually, register, secret_file, unique
-from rig import described, rows
+from rig import consume, described, rows, until
+from test_redrive import events, redrive
 
 
 def person(*fields):
@@ -31,7 +34,9 @@ def test_matches_are_counted_once_over_nodes_and_restarts_and_a_mask_without_any
     records = [{"value": json.dumps(event), "partition": n % 4, "headers": {"tenant": "b" if n % 3 else "a"}} for n in range(300)]
     cluster.produce(topic, records)
     options = ["--files", "--to", tmp_path / "out", "--interval=1s", "--filter", pattern, "--omit=after.email", "--hash=phone"]
-    assert "checked): --hash phone." in cluster.weir("delivery", "create", topic, *options, check=False).stderr
+    assert "--hash phone matches none of the topic's newest records" in cluster.weir("delivery", "create", topic, *options, check=False).stderr
+    assert cluster.json("delivery", "list") == []
+    cluster.weir("delivery", "create", topic, *options, "--optional-masks", check=False)
     counts(cluster, topic, {"after.email": (100, 100), "phone": (0, 100), pattern: (100, 300)})
     assert "secret" not in json.dumps(lines(cluster, topic, 100))
     assert "--hash phone has matched no record" in cluster.weir("delivery", "describe", topic)
@@ -43,6 +48,51 @@ def test_matches_are_counted_once_over_nodes_and_restarts_and_a_mask_without_any
     assert "delivered earlier keep" in cluster.weir("delivery", "alter", topic, "--hash=phone", "--hash=n", check=False).stderr
     cluster.produce(topic, records)
     counts(cluster, topic, {"after.email": (200, 200), "phone": (0, 200), "n": (100, 100), pattern: (200, 600)})
+
+
+def test_a_mask_on_an_empty_topic_is_checked_before_the_first_record_is_sent(laptop, endpoint):
+    topic = laptop.topic()
+    laptop.weir("delivery", "create", topic, "--http", endpoint.url, "--event=json", "--omit=emial")
+    laptop.produce(topic, ['{"email": "secret", "n": 1}'])
+    assert "--omit emial matches none of the topic's first records" in json.dumps(until(laptop, topic, status="stopped"))
+    assert not endpoint.calls
+    laptop.weir("delivery", "alter", topic, "--omit=email", "--yes")
+    laptop.weir("delivery", "resume", topic)
+    # Once a mask has matched, a record may lack its field.
+    laptop.produce(topic, ['{"n": 2}'])
+    eventually(lambda: [it["value"] for it in events(endpoint)] == [{"n": 1}, {"n": 2}])
+
+
+def test_the_letter_of_a_masked_delivery_shows_nothing_of_its_record_and_is_redriven_whole(laptop, endpoint):
+    sent = [{"key": "secret key", "value": '{"card": "secret", broken', "headers": {"token": "secret"}}]
+    name = deliver(laptop, sent, "--http", endpoint.url, "--event=json", "--omit=card")
+    (letter,) = consume(laptop, f"{name}.dead-letters", 1)
+    assert "secret" not in repr([letter.key(), letter.value(), letter.headers()])
+    assert "secret" not in laptop.weir("dead-letter", "show", 0, "--delivery", name)
+    laptop.weir("topic", "trim", name, "--before", 1, "--yes")
+    laptop.weir("delivery", "alter", name, "--unset", "omit")
+    assert redrive(laptop, name)[1] == {"delivered": 1}
+    ((key, value, headers),) = [(it["key"], it["value"], it["headers"]) for it in events(endpoint)]
+    assert (key, value) == (sent[0]["key"], sent[0]["value"]) and "secret" in json.dumps(headers)
+
+
+def test_a_record_that_the_filter_cannot_read_reaches_no_endpoint(laptop, endpoint):
+    sent = ['{"tenant": "a"}', '{"tenant": "b", broken', '{"tenant": "b"}']
+    name = deliver(laptop, sent, "--http", endpoint.url, "--event=json", "--filter", '{"value": {"tenant": ["a"]}}')
+    assert "the filter cannot read" in letters(laptop, name, 1)[sent[1].encode()]
+    until(laptop, name, lag=0)
+    assert [it["offset"] for it in events(endpoint)] == [0]
+
+
+def test_hashes_have_the_clusters_key_unless_they_are_given_one(laptop, new_cluster, new_endpoint):
+    def hashed(cluster):
+        endpoint = new_endpoint()
+        deliver(cluster, ['{"email": "ann"}'], "--http", endpoint.url, "--event=json", "--hash=email")
+        return eventually(lambda: events(endpoint))[0]["value"]["email"]
+
+    first = hashed(laptop)
+    assert first == hashed(laptop)
+    assert len({first, hashed(new_cluster()), hashlib.sha256(b"ann").hexdigest()}) == 3
 
 
 def test_a_mask_follows_a_renamed_field_and_a_path_that_the_schema_lacks_is_refused(laptop):

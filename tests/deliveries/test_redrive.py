@@ -11,7 +11,7 @@ from harness import eventually
 from rig import consume, described, rows, shows, until
 
 # No mask on a field can be applied to text, so such a value is a dead letter in every target.
-MASK = "--omit=card"
+MASK = ("--omit=card", "--optional-masks")
 TIME_MS = 1_700_000_000_000
 
 
@@ -48,7 +48,7 @@ def test_files_get_each_letter_once_as_it_was_and_health_recovers(new_cluster, t
     # The owner may not read the letters.
     owner = secured.user("--cluster --operation alter", f"--topic {topic} --operation read", f"--topic {dead} --operation write")
     place = ["--files", "--to", tmp_path, "--interval", "1s", "--dead-letters", dead, "--wait", "0s"]
-    secured.weir("delivery", "create", topic, *place, MASK, user=owner)
+    secured.weir("delivery", "create", topic, *place, *MASK, user=owner)
     counted(secured, topic, records=1, dead_letters=90)
     eventually(lambda: f"delivery {topic} rejects most" in secured.weir("health", check=False).stdout)
     assert secured.weir("health", check=False).returncode != 0
@@ -78,7 +78,7 @@ def test_a_record_has_one_letter_and_one_row_through_an_outage_and_kills(new_clu
     cluster = new_cluster()
     feed, node = Feed(cluster), cluster.nodes[1]
     feed.write()
-    feed.create("--columns", "bytes", MASK)
+    feed.create("--columns", "bytes", *MASK)
     counted(cluster, feed.topic, records=2)
 
     def dies_at(step, action):
@@ -101,7 +101,7 @@ def test_a_record_has_one_letter_and_one_row_through_an_outage_and_kills(new_clu
     data.unlink()
     data.with_suffix(".away").rename(data)
     counted(cluster, feed.topic, records=3, dead_letters=1)
-    feed.command("alter", MASK)
+    feed.command("alter", *MASK)
 
     dies_at("letters-sent", lambda: cluster.produce(feed.topic, [{"value": "bad 2", "partition": 0}]))
     counted(cluster, feed.topic, records=3, dead_letters=2)
@@ -118,7 +118,7 @@ def test_a_record_has_one_letter_and_one_row_through_an_outage_and_kills(new_clu
 
 def test_an_endpoint_gets_no_older_state_of_a_key_and_a_stuck_redrive_can_be_stopped(laptop, endpoint):
     sent = [("trimmed", "bad"), ("a", "bad"), ("b", "bad"), ("c", "bad 1"), ("c", "bad 2"), (None, "bad"), ("a", "{}"), ("b", None)]
-    name = deliver(laptop, [{"key": key, "value": value} for key, value in sent], "--http", endpoint.url, "--event=json", MASK)
+    name = deliver(laptop, [{"key": key, "value": value} for key, value in sent], "--http", endpoint.url, "--event=json", *MASK)
     counted(laptop, name, records=2, dead_letters=6)
     laptop.weir("topic", "trim", name, "--before", 1, "--yes")
     laptop.weir("delivery", "alter", name, "--unset", "omit")
@@ -142,7 +142,7 @@ def test_an_endpoint_gets_no_older_state_of_a_key_and_a_stuck_redrive_can_be_sto
 def test_letters_beyond_the_memory_are_redriven_in_order_and_expired_ones_are_named(new_cluster, endpoint):
     cluster = new_cluster(settings={"delivery.memory.bytes": 16 << 20})
     sent = [{"key": str(n), "value": "x" * 20_000, "partition": n % 2} for n in range(300)]
-    name = deliver(cluster, sent, "--http", endpoint.url, "--event=json", MASK, partitions=2)
+    name = deliver(cluster, sent, "--http", endpoint.url, "--event=json", *MASK, partitions=2)
     counted(cluster, name, dead_letters=300)
     expired = {it.key().decode() for it in consume(cluster, f"{name}.dead-letters", 10)}
     cluster.weir("topic", "trim", f"{name}.dead-letters", "--before", 10, "--yes")
@@ -153,20 +153,11 @@ def test_letters_beyond_the_memory_are_redriven_in_order_and_expired_ones_are_na
         assert keys == [str(n) for n in range(partition, 300, 2) if str(n) not in expired]
 
 
-def test_a_redrive_to_the_topic_skips_repeated_and_superseded_letters(laptop, endpoint):
-    sent = [("a", "bad"), ("b", "bad"), (None, "bad"), ("c", "bad"), ("a", "{}"), ("b", None)]
-    name = deliver(laptop, [{"key": key, "value": value} for key, value in sent], "--http", endpoint.url, MASK)
-    dead = f"{name}.dead-letters"
-    shows(laptop, name, '"dead_letters": 4')
-    laptop.weir("delivery", "pause", name)
-    again = copy_of(consume(laptop, dead, 3)[2])
-    laptop.produce(dead, [again])
-    command = ["topic", "redrive", dead, "--to", name]
-    assert laptop.json(*command, "--dry-run", "--include-superseded")["sent"] == 4
-    assert {"sent": 2, "superseded": 2, "repeated": 1}.items() <= laptop.json(*command).items()
-    laptop.produce(dead, [again])
-    assert f"weir delivery redrive {name}" in laptop.weir(*command, check=False).stderr
-    assert [it.key() for it in consume(laptop, name, 8)[6:]] == [None, b"c"] and stored(laptop, name) == 8
+def test_a_redrive_to_the_topic_refuses_a_deliverys_letters_and_skips_superseded_ones(laptop, endpoint):
+    name = deliver(laptop, ["bad"], "--http", endpoint.url, *MASK)
+    counted(laptop, name, dead_letters=1)
+    assert f"weir delivery redrive {name}" in laptop.weir("topic", "redrive", f"{name}.dead-letters", "--to", name, check=False).stderr
+    assert stored(laptop, name) == 1
 
     compacted, dead = laptop.topic(settings={"cleanup.policy": "compact"}), laptop.topic()
     laptop.produce(compacted, [{"key": key, "value": "v"} for key in "aba"])
@@ -174,6 +165,20 @@ def test_a_redrive_to_the_topic_skips_repeated_and_superseded_letters(laptop, en
     headers = [{f"__connect.errors.{field}": it for field, it in origin.items()} for origin in origins]
     laptop.produce(dead, [{"key": key, "value": "v", "headers": it} for key, it in zip("ab", headers, strict=True)])
     assert {"sent": 1, "superseded": 1}.items() <= laptop.json("topic", "redrive", dead, "--to", compacted).items()
+
+
+def test_retention_waits_for_letters_until_they_are_redriven(new_cluster, endpoint, tmp_path):
+    cluster = new_cluster(settings={"log.retention.check.interval.ms": 100, "bucket.url": tmp_path, "bucket.upload.interval.ms": 100})
+    # For other topics, retention begins only half a minute after the start.
+    dead, unheld = (cluster.topic(settings={"retention.ms": 2000, "remote.storage.enable": "true"}) for _ in range(2))
+    name = deliver(cluster, ["bad"], "--http", endpoint.url, "--dead-letters", dead, *MASK)
+    counted(cluster, name, dead_letters=1)
+    cluster.produce(unheld, ["later"])
+    eventually(lambda: stored(cluster, unheld) == 0)
+    eventually(lambda: f"beyond the retention of topic {dead}" in cluster.weir("health", check=False).stdout)
+    cluster.weir("delivery", "alter", name, "--unset", "omit")
+    assert redrive(cluster, name) == [{"letters": 1}, {"delivered": 1}]
+    eventually(lambda: stored(cluster, dead) == 0)
 
 
 def test_a_table_gets_the_records_that_it_lacks_from_the_topic(new_cluster):
@@ -203,7 +208,7 @@ def test_a_table_gets_the_records_that_it_lacks_from_the_topic(new_cluster):
 def test_a_rescan_counts_no_record_twice_and_reports_the_letters_that_it_cannot_replace(laptop):
     feed = Feed(laptop, partitions=1)
     laptop.produce(feed.topic, [{"key": key, "value": value} for key, value in (("a", "text"), ("b", "{}"), ("c", "{}"), ("a", "{}"))])
-    feed.create(MASK, "--filter", '{"key": ["a"]}')
+    feed.create(*MASK, "--filter", '{"key": ["a"]}')
     counted(laptop, feed.topic, records=1, filtered=2, dead_letters=1)
     laptop.weir("topic", "trim", f"{feed.topic}.dead-letters", "--before", "latest", "--yes")
     laptop.weir("topic", "trim", feed.topic, "--partition", "0", "--before", "1", "--yes")

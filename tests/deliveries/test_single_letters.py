@@ -21,7 +21,7 @@ def awaits(cluster, name, count):
 
 
 def test_an_endpoint_gets_single_letters_once_and_the_next_redrive_takes_the_rest(laptop, endpoint):
-    name = deliver(laptop, ["bad 0", "bad 1", "bad 2", "bad 3"], "--http", endpoint.url, "--event=json", MASK)
+    name = deliver(laptop, ["bad 0", "bad 1", "bad 2", "bad 3"], "--http", endpoint.url, "--event=json", *MASK)
     counted(laptop, name, dead_letters=4)
     assert "1 delivered" in letter(laptop, name, "retry", 0, "--value", '{"card": 1, "n": 0}').stdout
     told = letter(laptop, name, "retry", 1).stderr
@@ -32,7 +32,6 @@ def test_an_endpoint_gets_single_letters_once_and_the_next_redrive_takes_the_res
     assert "discarded already" in letter(laptop, name, "retry", 2).stderr
     assert states(laptop, name) == ["retried", "retried", "discarded", "dead", "retried", "dead"]
     awaits(laptop, name, 2)
-    assert laptop.json("topic", "redrive", f"{name}.dead-letters", "--to", name, "--dry-run")["sent"] == 2
 
     page = laptop.visitor().act(f"topics/{name}.dead-letters/dead-letters/0/5/retry", value="still bad")
     cause = laptop.json("dead-letter", "show", 7, "--delivery", name)["cause"]
@@ -47,7 +46,7 @@ def test_an_endpoint_gets_single_letters_once_and_the_next_redrive_takes_the_res
 
 def test_a_letter_neither_replaces_a_newer_row_nor_undoes_an_erasure(laptop):
     sent = [("old", "bad"), ("old", '{"n": 1}'), ("erased", "bad"), ("good", "bad")]
-    name = deliver(laptop, [{"key": key, "value": value} for key, value in sent], "--table", "--upsert", "--interval=1s", MASK)
+    name = deliver(laptop, [{"key": key, "value": value} for key, value in sent], "--table", "--upsert", "--interval=1s", *MASK)
     counted(laptop, name, dead_letters=3)
     laptop.weir("delivery", "erase", name, "--key", "erased", "--yes")
     fixed = ["--value", '{"n": 2}', "--include-superseded"]
@@ -59,10 +58,10 @@ def test_a_letter_neither_replaces_a_newer_row_nor_undoes_an_erasure(laptop):
 
 
 def test_the_letters_of_a_deleted_delivery_go_to_their_topic_although_a_new_one_has_its_name(laptop, endpoint):
-    name = deliver(laptop, ["bad 0", "bad 1"], "--http", endpoint.url, MASK)
+    name = deliver(laptop, ["bad 0", "bad 1"], "--http", endpoint.url, *MASK)
     counted(laptop, name, dead_letters=2)
     laptop.weir("delivery", "delete", name, "--yes")
-    laptop.weir("delivery", "create", name, "--from", "latest", "--wait", "0s", "--http", endpoint.url, MASK)
+    laptop.weir("delivery", "create", name, "--from", "latest", "--wait", "0s", "--http", endpoint.url, *MASK)
     source = ["--topic", f"{name}.dead-letters"]
     assert "with --topic" in letter(laptop, name, "retry", 0).stderr
     laptop.weir("dead-letter", "discard", 1, *source, "--yes")
@@ -75,7 +74,7 @@ def test_the_letters_of_a_deleted_delivery_go_to_their_topic_although_a_new_one_
 
 
 def test_a_discarded_letter_stays_so_after_its_delivery_is_deleted(laptop, endpoint):
-    name = deliver(laptop, ["bad 0", "bad 1"], "--http", endpoint.url, MASK)
+    name = deliver(laptop, ["bad 0", "bad 1"], "--http", endpoint.url, *MASK)
     counted(laptop, name, dead_letters=2)
     assert letter(laptop, name, "discard", 1, "--yes").returncode == 0
     laptop.weir("delivery", "delete", name, "--yes")

@@ -29,7 +29,7 @@ HOUR_MS = 3_600_000
 YOUNG_H = 23
 OLD_H = 31
 # No mask on a field can be applied to text, so such a value is a dead letter until the mask is removed.
-MASK = "--omit=card"
+MASK = ("--omit=card", "--optional-masks")
 
 
 @dataclass(frozen=True)
@@ -53,7 +53,7 @@ class Outlets:
         self._numbers = itertools.count(1000)
         for topic in (SOURCE, COPY):
             cluster.create(topic, TIERED, partitions=PARTITIONS)
-        table = ("--table", "--columns", "bytes", MASK, "--interval", "1s", "--wait", "0s")
+        table = ("--table", "--columns", "bytes", *MASK, "--interval", "1s", "--wait", "0s")
         cluster.weir("delivery", "create", PATTERN, "--topic-pattern", f"{SOURCE}*", "--exclude-topic", COPY, *table, "--upsert")
         cluster.weir("delivery", "create", HISTORY, "--topic", SOURCE, *table, "--keep-rows", "1d", "--partition-by", "none")
         cluster.weir("delivery", "create", COPY, "--topic", SOURCE, "--to-topic", COPY, "--wait", "0s")
@@ -102,7 +102,7 @@ class Outlets:
             done = self.cluster.weir(*command, check=False)
             assert done.returncode == bool(lost), done
             assert not lost or f"{lost} dead letters could not be found, so the target may lack" in done.stderr
-            self.cluster.weir("delivery", "alter", name, MASK)
+            self.cluster.weir("delivery", "alter", name, *MASK)
         self.letters.clear()
 
     def erase(self):

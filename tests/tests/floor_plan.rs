@@ -334,7 +334,7 @@ fn readers_reach_a_log_only_over_disk_and_bucket_together() {
 #[test]
 fn produce_fetch_and_partitions_name_neither_the_relay_nor_dead_letters() {
     const PLACES: [&str; 2] = ["api/records", "partition"];
-    const WORDS: [&str; 7] = ["relay", "stand in", "stands in", "staged", "redriv", "dead letter", "shipment"];
+    const WORDS: [&str; 6] = ["relay", "stand in", "stands in", "staged", "redriv", "dead letter"];
     for file in PLACES.iter().flat_map(|place| sources(&repository().join("broker/src").join(place))) {
         let text = fs::read_to_string(&file).unwrap().to_lowercase().replace(['_', '-'], " ");
         assert_eq!(WORDS.iter().find(|word| text.contains(*word)), None, "{}", file.display());

@@ -61,6 +61,8 @@ pub static GROUP_KEYS: &[Definition] = &[
         "Time for which a delivered record is locked, in milliseconds."),
     key("share.renew.acknowledge.enable", Boolean, "true",
         "Whether a member can extend the lock of a record."),
+    key("share.retention.hold.enable", Boolean, "true",
+        "Whether retention waits for a queue's unfinished records and dead letters, until the disk is nearly full."),
     key("share.session.timeout.ms", Int(1, MAX_INT), "45000",
         "Time without a heartbeat after which a member is removed, in milliseconds."),
     key("streams.assignment.interval.ms", Int(0, MAX_INT), "1000",

@@ -1,11 +1,13 @@
-//! The records that retention keeps for deliveries, and for share groups that delay records.
+//! The records that retention keeps for queues and deliveries: those that are unfinished, and unsettled dead letters.
 //!
-//! A delayed record must outlive `retention.ms`, and no broker knows that a record is delayed before its group has looked
-//! at it. So every record from the group's start offset on is held, for `share.not.before.max.ms` at most.
+//! Such a hold is firm, so it lasts until the disk is nearly full. A broker reports a holder for which it keeps expired records.
 //!
-//! Every replica applies retention by itself, so every broker asks the groups' coordinators for the start offsets now and
-//! then. The last answer counts until there is another. Before its first one, a group holds all records of all topics:
-//! only its coordinator knows which it reads.
+//! A delayed record outlives `retention.ms` in any case, and no broker knows that a record is delayed before its group has looked
+//! at it. So every record from such a group's start offset on is also held for `share.not.before.max.ms`.
+//!
+//! Every replica applies retention by itself, so every broker asks the coordinators of the queues and of their bookmarks for
+//! the start offsets now and then. The last answer counts until there is another. Before its first one, a group holds all
+//! records of all topics: only its coordinator knows which it reads.
 //!
 //! Every node follows the state of deliveries, and tells its broker their positions. Until it has read that state, all
 //! topics of users are held.
@@ -23,6 +25,8 @@ use weir_config::in_metadata::{layers, shortened_retention_ms};
 use weir_config::{Settings, key};
 use weir_controller::image::MetadataImage;
 use weir_coordinator::group::GroupCoordinator;
+use weir_private::groups::BOOKMARK_SUFFIX;
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId, TopicPartition};
 use weir_protocol::ordered::Ordered;
@@ -38,15 +42,28 @@ use crate::peers::{ImageSource, Peers, other_metadata_than};
 /// Bounds of the time between two rounds of questions. Between them, it is `log.retention.check.interval.ms`.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_INTERVAL: Duration = Duration::from_secs(10);
+/// Most holders that a broker reports.
+const MAX_REPORTED: usize = 20;
 
 /// The holds on the logs of one broker.
 pub struct RetentionHolds {
     id: BrokerId,
     settings: Settings,
-    /// The last answer for each group that has had one.
+    /// The last answer for each queue and bookmark that has had one.
     answers: Mutex<BTreeMap<Arc<str>, Starts>>,
     /// `None` until the node has read the state of deliveries.
     deliveries: Mutex<Option<Vec<Hold>>>,
+}
+
+/// The reason for a firm hold.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Holder {
+    Queue(Arc<str>),
+    LettersOfQueue(Arc<str>),
+    Delivery(String),
+    LettersOfDelivery(String),
+    /// The broker has not heard from its queues or deliveries yet.
+    Unknown,
 }
 
 impl RetentionHolds {
@@ -64,18 +81,24 @@ impl RetentionHolds {
         *self.deliveries.lock() = Some(holds);
     }
 
-    fn of_deliveries(
-        &self,
-        image: &MetadataImage,
-        partition: PartitionKey,
-        config: &LogConfig,
-    ) -> Option<RetentionHold> {
-        if config.internal || !image.has_deliveries() {
-            return None;
+    /// Holds a queue's records from `start` on until its coordinator is asked again.
+    pub(crate) fn lower(&self, queue: &str, partition: PartitionKey, start: Offset) {
+        if let Some(known) = self.answers.lock().get_mut(queue).and_then(|starts| starts.get_mut(&partition)) {
+            *known = start.min(*known);
         }
-        let from = first_undelivered(self.deliveries.lock().as_deref(), partition)?;
-        let extra_ms: i64 = self.settings.get(key!("delivery.retention.hold.ms"));
-        (extra_ms > 0).then_some(RetentionHold { from, extra_ms, is_firm: true })
+    }
+
+    /// The holders for which a partition that this broker leads keeps expired records.
+    pub fn troubles(&self, image: &MetadataImage, logs: &LogManager) -> Vec<Trouble> {
+        let mut overdue = BTreeMap::new();
+        for log in logs.logs() {
+            let (partition, topic) = (log.topic_partition(), log.topic_id());
+            let leads = || image.partition(topic, partition.partition).is_some_and(|it| it.leader == self.id);
+            let Some(end) = log.overdue_end().filter(|_| leads()) else { continue };
+            let firm = self.firm(image, partition, topic, &log.config()).into_iter();
+            overdue.extend(firm.filter(|(_, hold)| hold.from < end).map(|(by, _)| (by, partition.topic.clone())));
+        }
+        overdue.iter().filter_map(|(holder, topic)| holder.trouble(topic)).take(MAX_REPORTED).collect()
     }
 
     fn of(
@@ -90,27 +113,107 @@ impl RetentionHolds {
             set.and_then(|set| shortened_retention_ms(self.id, layers(self.id, &self.settings, image), set, config));
         // On a disk that runs full, no record outlives the shortened retention.
         let most_extra_ms = shortened_ms.map_or(i64::MAX, |ms| ms.saturating_sub(config.retention_ms));
-        let answers = self.answers.lock();
-        let hold = |group: &Arc<str>| {
-            let from = first_held(answers.get(group), (topic, partition.partition))?;
+        let delayed = |group: &Arc<str>| {
+            let from = first_held(self.answers.lock().get(group), (topic, partition.partition))?;
             let max_ms =
                 GroupSettings::new(self.id, &self.settings, image, group).number(of_group!("share.not.before.max.ms"));
             Some(RetentionHold { from, extra_ms: max_ms.min(most_extra_ms), is_firm: false })
         };
-        let deliveries =
-            self.of_deliveries(image, (topic, partition.partition), config).filter(|_| shortened_ms.is_none());
-        // A firm hold delays compaction too, which a log without retention has no reason for.
-        let is_all_held = config.cleanup.delete && shortened_ms.is_none() && image.deletion_hold(now_ms()).is_some();
-        let all = is_all_held.then_some(RetentionHold { from: Offset(0), extra_ms: i64::MAX, is_firm: true });
-        delaying_groups(image).filter_map(hold).chain(deliveries).chain(all).collect()
+        let mut holds = Vec::from_iter(groups_with(image, &DELAY_KEYS).filter_map(delayed));
+        if shortened_ms.is_none() {
+            holds.extend(self.firm(image, partition, topic, config).into_iter().map(|(_, hold)| hold));
+            // A firm hold delays compaction too, which a log without retention has no reason for.
+            let is_all_held = config.cleanup.delete && image.deletion_hold(now_ms()).is_some();
+            holds.extend(is_all_held.then_some(RetentionHold { from: Offset(0), extra_ms: i64::MAX, is_firm: true }));
+        }
+        holds
+    }
+
+    fn firm(
+        &self,
+        image: &MetadataImage,
+        partition: &TopicPartition,
+        topic: TopicId,
+        config: &LogConfig,
+    ) -> Vec<(Holder, RetentionHold)> {
+        let key = (topic, partition.partition);
+        let lasting = |extra_ms| move |(holder, from)| (holder, RetentionHold { from, extra_ms, is_firm: true });
+        let mut holds = Vec::new();
+        if !config.internal && config.cleanup.delete {
+            holds.extend(self.of_queues(image, &partition.topic, key).into_iter().map(lasting(i64::MAX)));
+        }
+        let extra_ms: i64 = self.settings.get(key!("delivery.retention.hold.ms"));
+        if !config.internal && image.has_deliveries() && extra_ms > 0 {
+            let deliveries = of_deliveries(self.deliveries.lock().as_deref(), &partition.topic, key);
+            holds.extend(deliveries.into_iter().map(lasting(extra_ms)));
+        }
+        holds
+    }
+
+    fn of_queues(&self, image: &MetadataImage, topic: &str, partition: PartitionKey) -> Vec<(Holder, Offset)> {
+        let answers = self.answers.lock();
+        let mut holds = Vec::new();
+        for queue in queues(image) {
+            let settings = GroupSettings::new(self.id, &self.settings, image, queue);
+            if !settings.flag(of_group!("share.retention.hold.enable")) {
+                continue;
+            }
+            let Some(starts) = answers.get(queue) else { return vec![(Holder::Unknown, Offset(0))] };
+            holds.extend(first_held(Some(starts), partition).map(|from| (Holder::Queue(queue.clone()), from)));
+            // The settings outlive a deleted group.
+            if !starts.is_empty() && settings.text(of_group!("errors.deadletterqueue.topic.name")) == topic {
+                let from = first_held(answers.get(&bookmark_of(queue)), partition).unwrap_or(Offset(0));
+                holds.push((Holder::LettersOfQueue(queue.clone()), from));
+            }
+        }
+        holds
     }
 }
 
-/// The first record of a partition that a delivery may still need.
-fn first_undelivered(holds: Option<&[Hold]>, (topic, index): PartitionKey) -> Option<Offset> {
-    let Some(holds) = holds else { return Some(Offset(0)) };
-    let of_topic = holds.iter().filter(|hold| hold.topic == topic);
-    of_topic.map(|hold| Offset(hold.offsets.get(&index.get()).copied().unwrap_or(0))).min()
+impl Holder {
+    fn trouble(&self, topic: &str) -> Option<Trouble> {
+        let expiry = "`weir queue create QUEUE --expire` lets them expire";
+        let (what, next) = match self {
+            Self::Queue(name) => (
+                format!("queue {name:?} has unfinished records"),
+                format!("start workers, or drop the records with `weir queue purge QUEUE`; {expiry}"),
+            ),
+            Self::LettersOfQueue(name) => (
+                format!("queue {name:?} has not settled dead letters"),
+                format!("run `weir queue redrive QUEUE` or `weir queue purge QUEUE --dead-letters`; {expiry}"),
+            ),
+            Self::Delivery(name) => (
+                format!("delivery {name} has undelivered records"),
+                format!("`weir delivery describe {name}` shows why it is behind; resume, repair or delete it"),
+            ),
+            Self::LettersOfDelivery(name) => (
+                format!("delivery {name} has not settled dead letters"),
+                format!("run `weir delivery redrive {name}`, or discard them with `weir dead-letter discard`"),
+            ),
+            Self::Unknown => return None,
+        };
+        Some(Trouble {
+            facts: Facts::default(),
+            severity: Severity::Problem,
+            what: format!("{what} beyond the retention of topic {topic}"),
+            effect: "Retention waits, so the topic grows. Once a disk is nearly full, they are deleted.".to_owned(),
+            next,
+        })
+    }
+}
+
+/// The first record of a partition that each delivery may still need.
+fn of_deliveries(holds: Option<&[Hold]>, name: &str, (topic, index): PartitionKey) -> Vec<(Holder, Offset)> {
+    let Some(holds) = holds else { return vec![(Holder::Unknown, Offset(0))] };
+    let of_one = |hold: &Hold| {
+        let holder = match &hold.dead_letter_topic {
+            Some(letters) => (letters == name).then_some(Holder::LettersOfDelivery as fn(_) -> _),
+            None => (hold.topic == topic).then_some(Holder::Delivery as fn(_) -> _),
+        };
+        let from = hold.offsets.get(&index.get()).filter(|_| hold.topic == topic);
+        Some((holder?(hold.delivery.clone()), Offset(from.copied().unwrap_or(0))))
+    };
+    holds.iter().filter_map(of_one).collect()
 }
 
 /// The first record of a partition that a group may still need; `None` if it does not read the topic.
@@ -122,12 +225,25 @@ fn first_held(answer: Option<&Starts>, partition: PartitionKey) -> Option<Offset
     Some(starts.get(&partition).map_or(Offset(0), |start| Offset(0).max(*start)))
 }
 
-/// The groups that delay records.
-pub fn delaying_groups(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
-    groups_with(image, &["share.not.before.header", "share.delay.ms"])
+static DELAY_KEYS: [&str; 2] = ["share.not.before.header", "share.delay.ms"];
+static QUEUE_KEYS: [&str; 5] = [
+    "errors.deadletterqueue.topic.name",
+    "share.auto.offset.reset",
+    "share.retention.hold.enable",
+    DELAY_KEYS[0],
+    DELAY_KEYS[1],
+];
+
+/// The share groups that are set up as queues, as all are that Weir has made. A group that a client has only joined is none.
+pub fn queues(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
+    groups_with(image, &QUEUE_KEYS)
 }
 
-/// Asks the coordinators again and again, while any group delays records.
+fn bookmark_of(queue: &str) -> Arc<str> {
+    format!("{queue}{BOOKMARK_SUFFIX}").into()
+}
+
+/// Asks the coordinators again and again, while there is a queue.
 pub async fn refresh(
     holds: Arc<RetentionHolds>,
     node: Arc<Administration>,
@@ -137,8 +253,8 @@ pub async fn refresh(
     let interval = Duration::from_millis(node.settings.get(key!("log.retention.check.interval.ms")));
     loop {
         let image = node.image();
-        let asked: Vec<_> = delaying_groups(&image).collect();
-        let mut answers = ask_coordinators(node.id, &image, &groups, &peers, &asked).await;
+        let asked = Vec::from_iter(queues(&image).flat_map(|queue| [queue.clone(), bookmark_of(queue)]));
+        let mut answers = ask_coordinators(node.id, &image, &groups, &peers, &Vec::from_iter(&asked)).await;
         {
             let mut known = holds.answers.lock();
             let latest = |group: &Arc<str>| {
@@ -147,7 +263,7 @@ pub async fn refresh(
                     .map(|(group, told)| (group, told.starts))
                     .or_else(|| known.remove_entry(group))
             };
-            let latest = delaying_groups(&image).filter_map(latest).into_map();
+            let latest = asked.iter().filter_map(latest).into_map();
             *known = latest;
         }
         if !asked.is_empty() {
@@ -167,11 +283,19 @@ mod tests {
     }
 
     #[test]
-    fn the_slowest_delivery_holds_its_topic_and_all_topics_are_held_until_the_state_is_read() {
-        let holds = [9, 7].map(|offset| Hold { topic: TopicId::from_u128(1), offsets: [(0, offset)].into() });
-        let held = [key(1, 0), key(1, 1), key(2, 0)].map(|partition| first_undelivered(Some(&holds), partition));
-        assert_eq!(held, [Some(Offset(7)), Some(Offset(0)), None]);
-        assert_eq!(first_undelivered(None, key(2, 0)), Some(Offset(0)));
+    fn a_delivery_holds_its_topic_and_its_letters_and_all_topics_are_held_until_the_state_is_read() {
+        let hold = |topic, letters: Option<&str>| Hold {
+            delivery: "lake".to_owned(),
+            dead_letter_topic: letters.map(str::to_owned),
+            topic: TopicId::from_u128(topic),
+            offsets: [(0, 7)].into(),
+        };
+        let holds = [hold(1, None), hold(2, Some("dead"))];
+        let from = |holds, name, partition| of_deliveries(holds, name, partition).pop().map(|(_, from)| from.get());
+        let asked = [("a", key(1, 0)), ("a", key(1, 1)), ("b", key(3, 0)), ("dead", key(2, 0)), ("dead", key(4, 0))];
+        let held = asked.map(|(name, partition)| from(Some(&holds), name, partition));
+        assert_eq!(held, [Some(7), Some(0), None, Some(7), Some(0)]);
+        assert_eq!(from(None, "b", key(3, 0)), Some(0));
     }
 
     #[test]

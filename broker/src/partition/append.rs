@@ -65,17 +65,6 @@ pub struct Appended {
     pub leader_epoch: LeaderEpoch,
 }
 
-/// Producer ids from here on are chosen by their clients. No coordinator knows them, so only the log's state fences them.
-pub(crate) const FIRST_SELF_ASSIGNED_ID: i64 = 1 << 62;
-
-/// Whether the log may have forgotten that the producer of `batch` is fenced. The batch's timestamp precedes any such fence.
-fn may_outlive_fence(batch: &[u8], log: &Log, now_ms: i64) -> bool {
-    BatchHeader::parse(batch).is_ok_and(|it| {
-        it.producer_id >= FIRST_SELF_ASSIGNED_ID
-            && now_ms.saturating_sub(it.max_timestamp) >= log.producer_id_expiration_ms()
-    })
-}
-
 impl Partition {
     /// Appends the records, and wakes the requests that wait for them. If the outcome says `needs_fsync`, the caller
     /// calls [`Self::flush_then`]: until then no consumer sees the records.
@@ -174,11 +163,6 @@ impl Partition {
         }
         let leader_epoch = held.tenure().check_leadership(LeaderEpoch::NONE)?;
         self.refuse_if_copy()?;
-        if origin == ProduceOrigin::Client && may_outlive_fence(records, held.log(), now_ms) {
-            let message =
-                "the producer began more than producer.id.expiration.ms ago, or its machine's clock is behind";
-            return Err(PartitionError::new(ErrorCode::InvalidTimestamp, message));
-        }
         let origin = match origin {
             ProduceOrigin::Client => AppendOrigin::Client,
             ProduceOrigin::Coordinator => AppendOrigin::Coordinator,

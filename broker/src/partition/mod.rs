@@ -95,7 +95,6 @@ use crate::metering::limits::{MeteredPartition, PartitionRates};
 use crate::partition::decide::{Role, RoleHolder};
 
 pub(crate) use acknowledge::until_flushed;
-pub(crate) use append::FIRST_SELF_ASSIGNED_ID;
 pub use append::{Append, Appended, ProduceOrigin};
 pub use errors::{PartitionError, append_error, read_error};
 pub use follow::{Fetched, FollowError, FollowerAppend, FollowerLog};

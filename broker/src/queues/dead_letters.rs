@@ -85,7 +85,7 @@ pub(super) fn trouble(queues: &[Arc<Queue>]) -> Option<Trouble> {
         facts: Facts::default(),
         severity: Severity::Problem,
         what: format!("The dead letters of the share group {group:?} cannot be written: {obstacle}"),
-        effect: "The records wait, and retention may delete them meanwhile. Other records are delivered, unless they wait for the same key.".to_owned(),
+        effect: "The records wait. Other records are delivered, unless they wait for the same key.".to_owned(),
         next: "`weir queue create QUEUE` makes a missing topic and lets it accept dead letters; --dead-letter-topic names another"
             .to_owned(),
     })

@@ -31,6 +31,6 @@ pub(super) fn trouble(groups: &GroupCoordinator) -> Option<Trouble> {
         severity: Severity::Note,
         what: format!("Unfinished records were lost to retention or a trim: {}", named.join(", ")),
         effect: "No consumer will get them. They are counted since the queue was created, purged or reset.".to_owned(),
-        next: "add consumers, or keep the records for longer with `weir queue create QUEUE --retention 14d`".to_owned(),
+        next: "add consumers; retention waits for a queue without `--expire`, until the disk is nearly full".to_owned(),
     })
 }

@@ -37,6 +37,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use crate::cluster::administration::Administration;
+use crate::cluster::retention_holds::RetentionHolds;
 use crate::durability::tiering::Tiering;
 use crate::partition::{LeaderWork, Partition, PartitionError, PartitionKey};
 use crate::peers::Peers;
@@ -61,6 +62,7 @@ pub struct Queues {
 pub struct QueueParts {
     pub node: Arc<Administration>,
     pub groups: Arc<GroupCoordinator>,
+    pub holds: Arc<RetentionHolds>,
     pub peers: Arc<Peers>,
     pub tiering: Option<Arc<Tiering>>,
     /// Writes dead letters, as the node itself.

@@ -9,7 +9,8 @@ use weir_controller::image::MetadataImage;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 
 use super::{QueueParts, Queues};
-use crate::cluster::share_progress::{Starts, ask_coordinators, groups_with};
+use crate::cluster::retention_holds;
+use crate::cluster::share_progress::{Starts, ask_coordinators};
 use crate::durability::tiering::WholeLog;
 use crate::partition::{Partition, PartitionTable};
 use crate::peers::other_metadata_than;
@@ -17,18 +18,13 @@ use crate::peers::other_metadata_than;
 /// Time between two rounds of questions to the coordinators, unless a partition is trimmed.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The groups that have a dead-letter topic or a start of their own, as all have that `weir queue create` has made.
-pub fn watched_groups(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
-    groups_with(image, &["errors.deadletterqueue.topic.name", "share.auto.offset.reset"])
-}
-
-/// Looks for such queues again and again, while any group is watched.
+/// Looks for such queues again and again, while any share group is set up as a queue.
 pub async fn adopt(queues: Arc<Queues>, partitions: Arc<PartitionTable>) {
     let Some(parts) = queues.parts.get() else { return };
     loop {
         let _ = tokio::time::timeout(INTERVAL, queues.trimmed.notified()).await;
         let image = parts.node.image();
-        let asked: Vec<_> = watched_groups(&image).collect();
+        let asked: Vec<_> = retention_holds::queues(&image).collect();
         if asked.is_empty() {
             other_metadata_than(&parts.node.controller, &image).await;
         }

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
+use tokio::time::sleep;
 use weir_coordinator::clock::{Clock, Now, SystemClock};
 use weir_coordinator::share::{Acknowledgement, MemberNumber, Refusal, Sequence, SharePartition};
-use weir_private::settlement::{Settled, Settlement};
+use weir_private::settlement::{Revival, Settled, Settlement};
 use weir_private::share::Claim;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
@@ -18,6 +20,8 @@ use crate::partition::{Isolation, Partition, Reader};
 
 /// The size of a record that is assumed until one has been read.
 const FIRST_RECORD_BYTES: usize = 1024;
+/// Pause before a redrive looks again at a record whose dead letter is being written.
+const SETTLEMENT_PAUSE: Duration = Duration::from_millis(20);
 
 /// A share group's work in a partition, for one leader epoch at most.
 pub(crate) struct Queue {
@@ -190,16 +194,38 @@ impl Queue {
     }
 
     /// Applies a settlement once the state is loaded, and waits until it is stored.
-    pub(crate) async fn settle(&self, settlement: Settlement) -> Result<Settled, ErrorCode> {
+    pub(crate) async fn settle(&self, mut settlement: Settlement) -> Result<Settled, ErrorCode> {
         self.until_written(Sequence(i64::MIN)).await?;
         let reader = Reader::Consumer { isolation: Isolation::ReadUncommitted, takes_followers: false };
         let end = self.partition.readable_end(reader).map_err(|error| error.code)?.get();
         if settlement.required_end() > end {
             return Err(ErrorCode::OffsetOutOfRange);
         }
-        let applied = self.with_core(|core, now| core.settle(now, settlement))?;
-        let (settled, sequence) = applied.ok_or(ErrorCode::NotLeaderOrFollower)?;
-        self.until_written(sequence).await.map(|()| settled)
+        if let Settlement::Revive(revival) = &mut settlement {
+            self.prepare(revival)?;
+        }
+        loop {
+            let applied = self.with_core(|core, now| core.settle(now, &settlement))?;
+            let (settled, sequence) = applied.ok_or(ErrorCode::NotLeaderOrFollower)?;
+            self.until_written(sequence).await?;
+            match settled {
+                Some(settled) => return Ok(settled),
+                None => sleep(SETTLEMENT_PAUSE).await,
+            }
+        }
+    }
+
+    /// Makes retention wait for the records of a redrive, and fails if one is gone.
+    fn prepare(&self, revival: &mut Revival) -> Result<(), ErrorCode> {
+        let Some(first) = revival.letters.iter().map(|letter| Offset(letter.record)).min() else { return Ok(()) };
+        self.parts.holds.lower(&self.group, self.partition.key(), first);
+        if first < self.whole_log().offsets().map_err(|error| error.code)?.start {
+            return Err(ErrorCode::OffsetOutOfRange);
+        }
+        if !self.settings().orders_by_key {
+            revival.letters.iter_mut().for_each(|letter| letter.key = None);
+        }
+        Ok(())
     }
 
     /// Waits until a write is confirmed.

@@ -73,9 +73,11 @@ fn a_queue_is_created_in_one_line_and_a_repetition_changes_only_what_it_names() 
         "share.auto.offset.reset": "earliest",
         "share.backoff.ms": "5000",
         "share.delivery.count.limit": "3",
+        "share.isolation.level": "read_committed",
         "share.not.before.header": "due",
         "share.order.by.key": "true",
         "share.record.lock.duration.ms": "60000",
+        "share.retention.hold.enable": "true",
     });
     assert_eq!(broker.until_queue_has("jobs", [1, 0, 0, 0])["settings"], settings);
 
@@ -188,9 +190,7 @@ fn dead_letters_go_back_to_their_partition_once_and_without_the_brokers_headers(
     broker.until_queue_has("jobs", [0, 0, 0, 3]);
     broker.weir("queue redrive jobs --dry-run").printed("would redrive 3 dead letters to jobs\n");
     broker.until_queue_has("jobs", [0, 0, 0, 3]);
-    let first = broker.weir("queue redrive jobs --max 1");
-    first.printed("redrove 1 dead letter to jobs\n");
-    assert!(first.err.contains("every other group that reads jobs"), "{first:?}");
+    broker.weir("queue redrive jobs --max 1").printed("redrove 1 dead letter to jobs\n");
     broker.restart_after(Duration::ZERO);
     broker.weir("queue redrive jobs").printed("redrove 2 dead letters to jobs\n");
     broker.weir("queue redrive jobs").printed("redrove no dead letters of queue jobs\n");
@@ -199,28 +199,6 @@ fn dead_letters_go_back_to_their_partition_once_and_without_the_brokers_headers(
         .weir(r"consume --queue jobs -e --format %p:%k:%h:%s\n")
         .printed("1:k:trace=7:a\n1:k:trace=7:b\n1:k:trace=7:c\n");
     assert_eq!(broker.weir("queue list -o json").json().as_array().map(Vec::len), Some(1), "the bookmark is no queue");
-}
-
-#[test]
-fn letters_go_back_to_a_topic_that_takes_them_only_singly_and_compressed() {
-    let broker = broker_with_jobs("-p 1", &format!("{}\n", "x".repeat(3000)).repeat(3));
-    broker.exec("--queue jobs -e", "exit 65");
-    broker.until_queue_has("jobs", [0, 0, 0, 3]);
-    broker.weir("config set topic jobs max.message.bytes=200 -o json").json();
-    assert_eq!(broker.weir("queue redrive jobs -o json").json()["sent"], 3);
-    broker.until_queue_has("jobs", [3, 0, 0, 0]);
-}
-
-#[test]
-fn a_letter_whose_record_is_not_written_stays_for_the_next_run() {
-    let broker = broker_with_jobs("-p 1", &format!("{}\n", "x".repeat(500)));
-    broker.exec("--queue jobs -n 1", "exit 65").printed("");
-    broker.until_queue_has("jobs", [0, 0, 0, 1]);
-    broker.weir("config set topic jobs max.message.bytes=64 -o json").json();
-    let refused = broker.weir("queue redrive jobs");
-    assert!(refused.code == Some(1) && refused.err.contains("MESSAGE_TOO_LARGE"), "{refused:?}");
-    broker.weir("config unset topic jobs max.message.bytes -o json").json();
-    broker.weir("queue redrive jobs").printed("redrove 1 dead letter to jobs\n");
 }
 
 #[test]
@@ -237,8 +215,7 @@ fn a_letter_without_a_copy_is_read_from_its_source_and_one_that_names_another_to
         broker.produce(&format!("dlq.jobs {headers}"), b"stray\n").printed("");
     }
     let redriven = broker.weir("queue redrive jobs -o json");
-    let report =
-        json!({"name": "jobs", "dry_run": false, "sent": 1, "topics": ["jobs"], "unsendable": 2, "foreign": 1});
+    let report = json!({"name": "jobs", "dry_run": false, "sent": 1, "appended": 0, "topics": ["jobs"], "unsendable": 2, "foreign": 1});
     assert_eq!((redriven.code, serde_json::from_str(&redriven.out).ok()), (Some(1), Some(report)), "{redriven:?}");
     for cause in ["jobs-0 no longer has offset 0", "the queue does not read other-0"] {
         assert!(redriven.err.contains(cause), "{redriven:?}");

@@ -78,6 +78,7 @@ pub use error::ClientError;
 pub use group_member::{GroupEvent, GroupProtocol, MemberConfig, Membership};
 pub use producer::conditional::AppendOutcome;
 pub use producer::partitioner::{murmur2, partition_for_key};
+pub use producer::transaction::{GroupTopic, NotedOffsets, TRANSACTION_TIMEOUT_MS, Transaction};
 pub use producer::{Acks, Delivery, NewRecord, Producer, ProducerConfig, TaggedFields};
 pub use runtime::one_thread_runtime;
 pub use share_consumer::{Acknowledged, AcquiredRecords, ShareConfig, ShareConsumer, SharePoll, ShareRecord};

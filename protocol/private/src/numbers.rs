@@ -177,10 +177,7 @@ tags! {
     /// In a topic, for markers that raise no epoch: one [`MarkerAttempt`](weir_protocol::marker_attempt::MarkerAttempt) for
     /// each partition, by ascending index.
     MARKER_ATTEMPT_TAG = 10_000 in WriteTxnMarkers.topic;
-    /// Empty, in a request for one producer and one partition: fences the producer of a
-    /// [`Shipment`](crate::settlement::Shipment) there. It needs Write on the topic. The answer has the number of that
-    /// producer's records in the same field, as an int16.
-    SEAL_TAG = 10_001 in WriteTxnMarkers;
+    // 10_001 in WriteTxnMarkers is retired.
 
     /// If the request has it, empty, each topic that a link has copied has it too, with its
     /// [`Provenance`](weir_protocol::link::Provenance) as JSON.

@@ -139,6 +139,8 @@ pub struct Log {
     cleaning_settings_since: Mutex<Instant>,
     /// Bytes of the batches that were in the bucket too at the last check of a tiered log's retention.
     uploaded_bytes: AtomicU64,
+    /// See [`Log::overdue_end`]; 0 for none.
+    overdue_end: AtomicI64,
     checkpointed: Checkpointed,
     hiding: hidden::Hiding,
     producer_id_expiration_ms: AtomicI64,
@@ -187,6 +189,7 @@ impl Log {
             compared_to: AtomicI64::new(0),
             cleaning_settings_since: Mutex::new(Instant::now()),
             uploaded_bytes: AtomicU64::new(0),
+            overdue_end: AtomicI64::new(0),
             checkpointed: Checkpointed::default(),
             hiding: Default::default(),
             producer_id_expiration_ms: AtomicI64::new(DEFAULT_PRODUCER_ID_EXPIRATION_MS),
@@ -228,6 +231,7 @@ impl Log {
             *self.cleaning_settings_since.lock() = Instant::now();
         }
         *own = config;
+        self.note_overdue(Offset(0));
     }
 
     /// The time for which `cleanup.policy` and `delete.retention.ms` are known to have had their present values.

@@ -19,7 +19,7 @@ use super::{Log, LogStartError, StorageError, Uploaded};
 use crate::config::LogConfig;
 use crate::context::PendingDeletion;
 use crate::faults::{self, Operation};
-use crate::retention_hold::{RetentionHold, extra_ms, spared_ms};
+use crate::retention_hold::{RetentionHold, extra_ms, spared_ms, without_firm};
 use crate::segment::SealedSegment;
 
 /// The size from which an active segment is sealed to make room on its disk.
@@ -158,19 +158,38 @@ impl Log {
     /// Whether the first segment of a log of `log_bytes` is beyond `retention.bytes` or `retention.ms`. It does not expire by
     /// its age before the records in front of it do, of which the newest has the time `earlier_ms`.
     fn has_expired(&self, front: &Front, log_bytes: u64, config: &LogConfig, now_ms: i64, earlier_ms: i64) -> bool {
-        let is_spared = || {
-            spared_ms(&self.holds_on_disk(), front.end_offset)
-                .is_some_and(|ms| now_ms < spared_until_ms(&front.segment, &front.dir, ms))
-        };
         let oldest_ms = now_ms.saturating_sub(config.retention_ms);
         let is_older_than = |time_ms| earlier_ms < time_ms && self.is_older_than(time_ms, &front.segment, &front.dir);
-        let is_held = || match extra_ms(&self.holds_on_disk(), front.end_offset) {
-            0 => false,
-            extra_ms => !is_older_than(oldest_ms.saturating_sub(extra_ms)),
+        let is_large = || front.is_beyond(config.retention_bytes, log_bytes);
+        let is_old = || config.retention_ms >= 0 && is_older_than(oldest_ms);
+        if !(config.cleanup.delete && (is_large() || is_old())) {
+            return false;
+        }
+        let has_expired_with = |holds: &[RetentionHold]| {
+            let is_spared = spared_ms(holds, front.end_offset)
+                .is_some_and(|ms| now_ms < spared_until_ms(&front.segment, &front.dir, ms));
+            let is_held = || match extra_ms(holds, front.end_offset) {
+                0 => false,
+                extra_ms => !is_older_than(oldest_ms.saturating_sub(extra_ms)),
+            };
+            (is_large() && !is_spared) || (is_old() && !is_held())
         };
-        let by_size = || front.is_beyond(config.retention_bytes, log_bytes) && !is_spared();
-        let by_age = || config.retention_ms >= 0 && is_older_than(oldest_ms) && !is_held();
-        config.cleanup.delete && (by_size() || by_age())
+        let holds = self.holds_on_disk();
+        let has_expired = has_expired_with(&holds);
+        if !has_expired && has_expired_with(&without_firm(&holds)) {
+            self.note_overdue(front.end_offset);
+        }
+        has_expired
+    }
+
+    /// Notes that only firm holds keep the records before `end`.
+    pub fn note_overdue(&self, end: Offset) {
+        self.overdue_end.store(end.get(), Ordering::Relaxed);
+    }
+
+    /// The end of the records that retention has last left to firm holds, under the present configuration.
+    pub fn overdue_end(&self) -> Option<Offset> {
+        Some(Offset(self.overdue_end.load(Ordering::Relaxed))).filter(|end| *end > Offset(0))
     }
 
     /// Deletes the first segment as long as `expired` returns true for it. Returns the number of deleted segments.
@@ -230,6 +249,9 @@ impl Log {
         let first = state.base_offset_at(0);
         if first > state.log_start {
             state.move_log_start(first);
+        }
+        if self.overdue_end() <= Some(first) {
+            self.note_overdue(Offset(0));
         }
         let snapshots = state.producers.delete_snapshots_before(&dir, first);
         self.publish_checked(&state);

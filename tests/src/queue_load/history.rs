@@ -20,9 +20,11 @@ pub(super) struct History {
     pub(super) letters: Vec<Letter>,
     /// The letters below this offset were there at the start of a redrive that has succeeded.
     pub(super) redriven_end: i64,
+    /// Whether a redrive or a retry may have run.
+    pub(super) may_be_redriven: bool,
 }
 
-/// The content of a record. Only a redrive repeats a value.
+/// The content of a record. No value is written twice.
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Job {
     pub(super) key: Bytes,

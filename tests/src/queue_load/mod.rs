@@ -101,15 +101,16 @@ impl QueueLoad {
 
     /// Calls `redrive`. If that succeeds, it must have sent back all dead letters that there are now.
     pub fn redrive(&self, redrive: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-        let end = self.end_offset(DEAD_LETTERS, 0)?;
+        let end = self.letters_end()?;
         redrive()?;
         let mut history = self.shared.history();
         history.redriven_end = history.redriven_end.max(end);
         Ok(())
     }
 
-    /// The end of the dead-letter topic.
+    /// The end of the dead-letter topic, for a caller that redrives or retries letters.
     pub fn letters_end(&self) -> io::Result<i64> {
+        self.shared.history().may_be_redriven = true;
         self.end_offset(DEAD_LETTERS, 0)
     }
 

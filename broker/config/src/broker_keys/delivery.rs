@@ -13,6 +13,6 @@ pub(super) static KEYS: &[Definition] = &[
         "Absolute paths of the directories below which deliveries may write tables and files. All brokers must share them."),
     key("delivery.memory.bytes", Long(1_048_576, MAX_LONG), Some("268435456"), ReadOnly,
         "Maximum memory of a node for the records and files of all deliveries, in bytes."),
-    key("delivery.retention.hold.ms", Long(0, MAX_LONG), Some("86400000"), ReadOnly,
-        "Maximum time for which records that a delivery still needs outlive retention.ms, in milliseconds."),
+    key("delivery.retention.hold.ms", Long(0, MAX_LONG), Some("9223372036854775807"), ReadOnly,
+        "Maximum time for which undelivered records and dead letters outlive their retention, in milliseconds. A nearly full disk ends it."),
 ];

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::ops::Range;
 
-use weir_protocol::crc::crc32c;
+use weir_private::settlement::key_hash;
 use weir_protocol::ids::Offset;
 
 /// Offsets in a page. It is a part of the stored format.
@@ -22,9 +22,9 @@ pub struct MemberNumber(pub u32);
 pub struct KeyHash(pub(super) NonZeroU32);
 
 impl KeyHash {
-    /// The hash of a key. It is stored, so it never changes.
+    /// The hash of a key.
     pub fn of(key: &[u8]) -> Self {
-        Self(NonZeroU32::new(crc32c(key)).unwrap_or(NonZeroU32::MIN))
+        Self(key_hash(key))
     }
 }
 
@@ -168,6 +168,11 @@ impl Ledger {
         })
     }
 
+    pub(super) fn get(&self, offset: Offset) -> Option<&Entry> {
+        let page = self.page(page_of(offset));
+        page.get(page.binary_search_by_key(&(offset.get() % PAGE_OFFSETS), |entry| entry.index.into()).ok()?)
+    }
+
     /// The entries from `from` on of a kind without a time, in order.
     pub(super) fn entries_of(&self, kind: Kind, from: Offset) -> impl Iterator<Item = (Offset, &Entry)> {
         let pages = self.pages_with[kind as usize].range((0, page_of(from))..);
@@ -199,6 +204,17 @@ impl Ledger {
                 last.get_mut().entries.shrink_to_fit();
             }
             self.edit(number, |entries| entries.extend(of_page.iter().map(|(_, entry)| *entry)));
+        }
+    }
+
+    /// Adds entries at offsets that have none, in order.
+    pub(super) fn insert(&mut self, entries: &[(Offset, Entry)]) {
+        for of_page in entries.chunk_by(|one, next| page_of(one.0) == page_of(next.0)) {
+            self.edit(page_of(of_page[0].0), |entries| {
+                entries.reserve_exact(of_page.len());
+                entries.extend(of_page.iter().map(|(_, entry)| *entry));
+                entries.sort_unstable_by_key(|entry| entry.index);
+            });
         }
     }
 

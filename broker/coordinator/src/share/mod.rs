@@ -15,7 +15,7 @@
 //! |---|---|
 //! | `partition` | the core: members, deadlines, writes, dead letters |
 //! | `acquire`, `acknowledge` | which records a fetch gets; what a member's verdicts do |
-//! | `settle` | purges, marks on single records, and shipments of dead letters |
+//! | `settle`, `revived` | purges, marks on single records, and redrives; the letters that were redriven |
 //! | `turn` | the times at which this leader hands out last deliveries |
 //! | `ledger`, `blocker` | the unfinished records, in pages; the first of them, for reports |
 //! | `page`, `stored` | the stored form of a page; the requests between leader and coordinator |
@@ -28,7 +28,9 @@
 //! - An acknowledgement is confirmed only by a write. A lock is never stored: the next owner delivers the record again.
 //! - A member gets records only after a write that followed its arrival, so never from a state that was reset.
 //! - A record gets its dead letter only once it is stored as given up.
-//! - Of the records with one key, only the first is delivered, and the next only once the first's end is stored.
+//! - Of the records with one key, only the first is delivered, and the next only once the first's end is stored. A redriven
+//!   record waits for the one that is out.
+//! - Only a redrive makes a finished record unfinished, once for each dead letter.
 
 mod acknowledge;
 mod acquire;
@@ -37,6 +39,7 @@ mod copied;
 mod ledger;
 mod page;
 mod partition;
+mod revived;
 mod settle;
 mod stored;
 #[cfg(test)]

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weir_private::settlement::Shipment;
 use weir_protocol::codec::ReadError;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::ledger::{Cause, Entry, Fate, KeyHash, Kind, Ledger, MemberNumber, State, offsets_of, page_of};
+use super::revived::{REVIVED_PAGE, Revived};
 use super::{Acknowledgement, Progress, Sequence, Turn, page, stored};
 use crate::clock::Now;
 
@@ -75,8 +75,7 @@ pub struct SharePartition {
     pub(super) confirmed: Sequence,
     /// The members whose fetches wait for places in the window.
     pub(super) starved: BTreeSet<MemberNumber>,
-    /// In a bookmark, the dead letters whose records are being written.
-    pub(super) shipment: Option<Shipment>,
+    pub(super) revived: Revived,
     leader_epoch: LeaderEpoch,
     /// The effects of the write under way, if there is one.
     writing: Option<Withheld>,
@@ -103,15 +102,16 @@ pub(super) struct Books {
 /// Effects that wait until their cause is stored, because the next owner could not take them back.
 #[derive(Debug, Default)]
 struct Withheld {
-    /// The keys of finished records, which then let their successors go.
-    freed: Vec<(KeyHash, Offset)>,
+    /// The keys of finished records, which then let their successors go, unless they were blocked themselves.
+    freed: Vec<(KeyHash, Offset, bool)>,
     /// The records that then get their dead letters.
     dying: BTreeSet<Offset>,
 }
 
 impl Books {
     pub(super) fn finish(&mut self, offset: Offset, entry: &Entry) -> Fate {
-        self.withheld.freed.extend(entry.key.map(|key| (key, offset)));
+        let was_blocked = matches!(entry.state, State::Blocked { .. });
+        self.withheld.freed.extend(entry.key.map(|key| (key, offset, was_blocked)));
         Fate::Finished
     }
 
@@ -195,7 +195,7 @@ impl SharePartition {
             },
             confirmed: stored.base,
             starved: BTreeSet::new(),
-            shipment: None,
+            revived: Revived::default(),
             leader_epoch,
             writing: None,
             write_by_ms: None,
@@ -215,15 +215,19 @@ impl SharePartition {
             core.ledger.append(&entries);
         }
         core.ledger.take_changed();
-        core.load_shipment(stored)?;
-        // An interrupted write may have left pages that lie beyond the stored end.
-        let beyond = stored.pages.iter().map(|(number, _)| *number).filter(|number| *number >= last_page);
-        beyond.for_each(|number| core.ledger.touch(number));
+        for (number, bytes) in &stored.pages {
+            if *number == REVIVED_PAGE {
+                core.revived = Revived::decode(bytes)?;
+            } else if !(0..last_page).contains(number) {
+                // An interrupted write may have left pages that lie beyond the stored end.
+                core.ledger.touch(*number);
+            }
+        }
         core.need_write();
         Ok(core)
     }
 
-    /// Notes the key of a record that lies beyond all others, and returns the record's state in the order by key.
+    /// Notes the key of a record that enters the ledger, and returns the record's state in the order by key.
     pub(super) fn behind_key(&mut self, offset: Offset, entry: Entry) -> State {
         let Some(key) = entry.key else { return entry.state };
         let is_blocked = self.first_with(key).is_some();
@@ -365,7 +369,11 @@ impl SharePartition {
         );
         self.writing = Some(std::mem::take(&mut self.books.withheld));
         let changed = self.ledger.take_changed().into_iter();
-        let pages = changed.map(|number| (number, self.encode_page(number))).collect();
+        let encode = |number| match number {
+            REVIVED_PAGE => self.revived.encode(),
+            _ => page::encode(self.ledger.page(number)),
+        };
+        let pages = changed.map(|number| (number, encode(number))).collect();
         let changes = stored::State { base: self.confirmed, progress: self.progress(), pages };
         Some((Sequence(self.confirmed.0 + 1), changes))
     }
@@ -375,8 +383,9 @@ impl SharePartition {
         let freed = self.writing.take().expect("a write is under way").freed;
         self.confirmed.0 += 1;
         self.has_news |= self.fetchers.values().any(|awaited| *awaited == self.confirmed);
-        freed.iter().for_each(|freed| _ = self.keys.remove(freed));
-        let mut successors: Vec<_> = freed.iter().filter_map(|(key, _)| self.first_with(*key)).collect();
+        freed.iter().for_each(|(key, offset, _)| _ = self.keys.remove(&(*key, *offset)));
+        let ended = freed.iter().filter(|(.., was_blocked)| !was_blocked);
+        let mut successors: Vec<_> = ended.filter_map(|(key, ..)| self.first_with(*key)).collect();
         successors.sort_unstable();
         self.ledger.update_each(&successors, |_, entry| {
             if let State::Blocked { until_ms } = entry.state {
@@ -431,7 +440,7 @@ impl SharePartition {
             start: self.start(),
             end: self.end,
             unfinished: self.ledger.len() as i64,
-            held: count(Kind::Held) + self.shipped() as i64,
+            held: count(Kind::Held),
             delayed: count(Kind::Delayed) + count(Kind::Blocked),
             dying: count(Kind::Dying),
             given_up: self.books.given_up,

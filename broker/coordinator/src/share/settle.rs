@@ -1,36 +1,27 @@
-//! Changes that no member makes: a purge, and the marks and the shipment of a group that is the bookmark of dead letters.
-//!
-//! A partition has one shipment at most. It never expires: only a client can find out which of its records were written.
+//! Changes that no member makes: a purge, a mark in a group that is the bookmark of dead letters, and a redrive.
 
-use bytes::Bytes;
-use weir_private::settlement::{Settled, Settlement, Shipment};
+use weir_private::settlement::{Revival, RevivedLetter, Settled, Settlement};
 use weir_private::share::Finished;
-use weir_protocol::codec::{ReadError, Reader, Writer};
+use weir_protocol::codec::ReadError;
 use weir_protocol::ids::Offset;
+use weir_protocol::ordered::Ordered;
 
-use super::acquire::MAX_UNFINISHED;
-use super::ledger::{Entry, Kind, State, offsets_of};
+use super::acquire::{MAX_PAGES, MAX_UNFINISHED};
+use super::ledger::{Entry, KeyHash, Kind, State, offsets_of};
+use super::revived::REVIVED_PAGE;
 use super::{Sequence, SharePartition, page, stored};
 use crate::clock::Now;
 
-/// The number under which the shipment is stored among the pages.
-const SHIPMENT_PAGE: i64 = -1;
-
 impl SharePartition {
-    /// Applies a change, which must not reach beyond the log. The outcome holds once the returned write is confirmed.
-    pub fn settle(&mut self, now: Now, settlement: Settlement) -> (Settled, Sequence) {
+    /// Applies a change, which must not reach beyond the log. The outcome holds once the returned write is confirmed. Without
+    /// an outcome nothing has changed, and the caller tries again after that write.
+    pub fn settle(&mut self, now: Now, settlement: &Settlement) -> (Option<Settled>, Sequence) {
         self.on_timeout(now);
         let available = self.ledger.count(Kind::Available);
-        let end = Offset(settlement.required_end());
-        let stored_id = self.shipment.as_ref().map(|it| it.id);
         let settled = match settlement {
-            Settlement::Purge(_) => self.purge(end),
-            Settlement::Discard(offset) => self.discard(offset),
-            Settlement::Begin(shipment) => self.begin(shipment, end),
-            Settlement::Finish(id, letters) if stored_id == Some(id) => self.finish(letters),
-            Settlement::End(id) if stored_id == Some(id) => self.set_shipment(None),
-            // Another client has ended the shipment, and has finished the same letters.
-            Settlement::Finish(..) | Settlement::End(_) => Settled::Done,
+            Settlement::Purge(end) => Some(self.purge(Offset(*end))),
+            Settlement::Discard(offset) => Some(self.discard(Offset(*offset))),
+            Settlement::Revive(revival) => self.revive(revival),
         };
         self.note_room(available);
         (settled, self.need_write())
@@ -40,90 +31,58 @@ impl SharePartition {
         self.end = self.end.max(before);
         self.ledger.update(Offset(0)..before, |offset, entry| self.books.finish_anyway(offset, entry));
         self.books.reset_counts();
-        if self.shipment.as_ref().is_some_and(|it| it.letters().all(|letter| letter < before.get())) {
-            self.set_shipment(None);
-        }
         Settled::Done
     }
 
-    fn discard(&mut self, offset: i64) -> Settled {
+    fn discard(&mut self, offset: Offset) -> Settled {
         if self.is_finished(offset) {
-            Settled::Finished(vec![offset])
-        } else if let Some(shipment) = self.shipment.as_ref().filter(|it| it.letters().any(|letter| letter == offset)) {
-            Settled::Busy(shipment.clone())
-        } else if self.extend_to(Offset(offset) + 1) {
-            self.finish(vec![offset])
-        } else {
-            Settled::TooFar
+            return Settled::Repeated(vec![offset.get()]);
         }
-    }
-
-    fn begin(&mut self, shipment: Shipment, end: Offset) -> Settled {
-        if let Some(other) = self.shipment.as_ref().filter(|it| it.id != shipment.id) {
-            return Settled::Busy(other.clone());
+        if offset - self.end >= MAX_UNFINISHED.saturating_sub(self.ledger.len()) as i64 {
+            return Settled::Full;
         }
-        let finished = Vec::from_iter(shipment.letters().filter(|letter| self.is_finished(*letter)));
-        if !finished.is_empty() {
-            Settled::Finished(finished)
-        } else if self.extend_to(end) {
-            self.set_shipment(Some(shipment))
-        } else {
-            Settled::TooFar
-        }
-    }
-
-    fn finish(&mut self, letters: Vec<i64>) -> Settled {
-        let mut offsets = Vec::from_iter(letters.into_iter().map(Offset));
-        offsets.sort_unstable();
-        self.ledger.update_each(&offsets, |offset, entry| self.books.finish_anyway(offset, entry));
-        Settled::Done
-    }
-
-    fn set_shipment(&mut self, shipment: Option<Shipment>) -> Settled {
-        self.shipment = shipment;
-        self.ledger.touch(SHIPMENT_PAGE);
-        Settled::Done
-    }
-
-    /// The number of the shipment's unfinished letters. They are stored as held.
-    pub(super) fn shipped(&self) -> usize {
-        self.shipment.as_ref().map_or(0, |it| it.letters().filter(|letter| !self.is_finished(*letter)).count())
-    }
-
-    fn is_finished(&self, offset: i64) -> bool {
-        let offset = Offset(offset);
-        offset < self.end && self.ledger.entries(offset).next().is_none_or(|(next, _)| next != offset)
-    }
-
-    /// Takes the records before `end` into the ledger, unfinished. Returns false if they do not fit.
-    fn extend_to(&mut self, end: Offset) -> bool {
-        if end - self.end > MAX_UNFINISHED.saturating_sub(self.ledger.len()) as i64 {
-            return false;
-        }
-        let unseen = (self.end.get()..end.get()).map(Offset);
+        let unseen = (self.end.get()..=offset.get()).map(Offset);
         self.ledger.append(&Vec::from_iter(unseen.map(|it| (it, Entry::new(it, State::Available, None)))));
-        self.end = self.end.max(end);
-        true
+        self.end = self.end.max(offset + 1);
+        self.ledger.update(offset..offset + 1, |offset, entry| self.books.finish_anyway(offset, entry));
+        Settled::Done
     }
 
-    /// Takes the stored shipment, without its letters from the end on: the log may have other records there.
-    pub(super) fn load_shipment(&mut self, stored: &stored::State) -> Result<(), ReadError> {
-        if let Some((_, bytes)) = stored.pages.iter().find(|(number, _)| *number == SHIPMENT_PAGE) {
-            let mut shipment = Shipment::read(&mut Reader::flexible(bytes))?;
-            shipment.parcels.iter_mut().for_each(|parcel| parcel.letters.retain(|letter| *letter < self.end.get()));
-            self.set_shipment(Some(shipment));
+    /// A record that is unfinished, as after a reset of the group, keeps its state.
+    fn revive(&mut self, revival: &Revival) -> Option<Settled> {
+        let (repeated, new): (Vec<&RevivedLetter>, Vec<_>) =
+            revival.letters.iter().partition(|letter| self.revived.has(revival.log, letter));
+        let mut records = new.iter().map(|letter| (Offset(letter.record), letter.key.map(KeyHash))).into_map();
+        if records.iter().any(|(offset, key)| self.is_ending(*offset, *key)) {
+            return None;
         }
-        Ok(())
+        records.retain(|offset, _| self.is_finished(*offset));
+        let is_full = self.ledger.len() + records.len() > MAX_UNFINISHED || self.ledger.page_count() >= MAX_PAGES;
+        if is_full && !records.is_empty() {
+            return Some(Settled::Full);
+        }
+        let entry = |(offset, key)| {
+            let entry = Entry::new(offset, State::Available, key);
+            (offset, Entry { state: self.behind_key(offset, entry), ..entry })
+        };
+        let entries = Vec::from_iter(records.into_iter().map(entry));
+        self.ledger.insert(&entries);
+        self.revived.add(revival);
+        self.ledger.touch(REVIVED_PAGE);
+        let repeated = Vec::from_iter(repeated.iter().map(|letter| letter.offset));
+        Some(if repeated.is_empty() { Settled::Done } else { Settled::Repeated(repeated) })
     }
 
-    /// The stored form of a page; empty if it is gone.
-    pub(super) fn encode_page(&self, number: i64) -> Bytes {
-        if number != SHIPMENT_PAGE {
-            return page::encode(self.ledger.page(number));
+    /// Whether the end of a record is still under way. It would also end the record's next life.
+    fn is_ending(&self, offset: Offset, key: Option<KeyHash>) -> bool {
+        match self.ledger.get(offset) {
+            Some(entry) => matches!(entry.state, State::Dying(_)),
+            None => key.is_some_and(|key| self.keys.contains(&(key, offset))),
         }
-        let mut out = Writer::flexible(Vec::new());
-        self.shipment.iter().for_each(|shipment| shipment.put(&mut out));
-        out.freeze()
+    }
+
+    fn is_finished(&self, offset: Offset) -> bool {
+        offset < self.end && self.ledger.get(offset).is_none()
     }
 }
 
@@ -133,7 +92,7 @@ impl stored::State {
         let end = self.progress.end.get();
         let mut next = self.progress.start.get();
         let mut ranges = Vec::new();
-        for (number, bytes) in self.pages.iter().filter(|(number, _)| *number != SHIPMENT_PAGE) {
+        for (number, bytes) in self.pages.iter().filter(|(number, _)| (0..REVIVED_PAGE).contains(number)) {
             for entry in page::decode(bytes)? {
                 let offset = (offsets_of(*number).start.get() + i64::from(entry.index)).min(end);
                 ranges.extend((next < offset).then_some(next..offset));

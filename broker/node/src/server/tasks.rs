@@ -291,12 +291,13 @@ fn queues(inputs: &mut TaskInputs<'_>) -> Started {
     broker.queues.start(QueueParts {
         node: broker.administration.clone(),
         groups: broker.groups.clone(),
+        holds: broker.retention_holds.clone(),
         peers: inputs.peers.clone(),
         tiering: broker.durability.tiering().cloned(),
         client: inputs.own_clients.of_node(Purpose::Queues),
         thread: thread.handle().clone(),
     });
-    start_when(broker.controller(), &thread, |image| orphans::watched_groups(image).next().is_some());
+    start_when(broker.controller(), &thread, |image| retention_holds::queues(image).next().is_some());
     // Its tasks may wait for a disk that does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
 }
@@ -332,9 +333,13 @@ fn holds(inputs: &mut TaskInputs<'_>) -> Started {
     let Broker { retention_holds: holds, administration, groups, .. } = &**inputs.broker;
     let node = Arc::downgrade(administration);
     administration.troubles.watch(move || deletion_hold::note(&node.upgrade()?.image()));
+    let broker = Arc::downgrade(inputs.broker);
+    administration.troubles.watch_all(move || {
+        broker.upgrade().map_or_else(Vec::new, |it| it.retention_holds.troubles(&it.image(), &it.logs))
+    });
     let task = retention_holds::refresh(holds.clone(), administration.clone(), groups.clone(), inputs.peers.clone());
     let thread = LazyThread::with_task("weir-holds", task);
-    start_when(inputs.broker.controller(), &thread, |image| retention_holds::delaying_groups(image).next().is_some());
+    start_when(inputs.broker.controller(), &thread, |image| retention_holds::queues(image).next().is_some());
     // Its task may wait for a coordinator whose disk does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
 }

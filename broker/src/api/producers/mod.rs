@@ -3,7 +3,6 @@
 pub(super) mod describe_producers;
 pub(super) mod describe_transactions;
 pub(super) mod init_producer_id;
-mod seal;
 pub(super) mod transactions;
 pub(super) mod txn_offset_commit;
 pub(super) mod write_txn_markers;

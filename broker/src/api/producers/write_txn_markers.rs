@@ -2,7 +2,7 @@
 //! administrators who abort a hanging transaction (KIP-664).
 
 use weir_coordinator::{Marker, Producer, Reply};
-use weir_private::numbers::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG, SEAL_TAG};
+use weir_private::numbers::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::marker_attempt::MarkerAttempt;
@@ -12,16 +12,12 @@ use weir_protocol::messages::write_txn_markers_response::{
 };
 use weir_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 
-use super::seal;
 use crate::api::call::Call;
 use crate::coordinators::transactions::append_marker;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
 pub(in crate::api) fn handle(call: Call, mut request: WriteTxnMarkersRequest) -> Dispatch {
-    if request.unknown_tagged_fields.contains_key(&SEAL_TAG) {
-        return seal::handle(call, &request);
-    }
     for topic in request.markers.iter_mut().flat_map(|written| &mut written.topics) {
         topic.partition_indexes.sort_unstable();
         topic.partition_indexes.dedup();

@@ -1,4 +1,5 @@
-//! A ShareAcknowledge with [`SETTLEMENT_TAG`]: a purge, or a change of a bookmark. It needs the rights of a member, and no session.
+//! A ShareAcknowledge with [`SETTLEMENT_TAG`]: a purge, a redrive, or a change of a bookmark. It needs the rights of a member,
+//! and no session.
 
 use std::sync::Arc;
 

@@ -22,7 +22,7 @@ use weir_private::bucket_usage::BucketUsage;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::config::LogConfig;
 use weir_storage::log::{Log, ReadError, Uploaded};
-use weir_storage::retention_hold::RetentionHold;
+use weir_storage::retention_hold::{RetentionHold, without_firm};
 
 use super::decide::{Draft, Expiry};
 use super::loader::Asker;
@@ -172,8 +172,12 @@ impl Due {
         let (log, leader_epoch) = partition.log_as_leader(LeaderEpoch::NONE).ok()?;
         let expiry = WholeLog::new(&partition, Some(tiering)).expiry(config.unwrap_or(&log.config()), now_ms)?;
         let holds = (expiry.is_due() && partition.gap().is_none()).then(|| log.retention_holds())?;
+        let is_due = expiry.with_holds(&holds).is_due();
+        if !is_due && expiry.with_holds(&without_firm(&holds)).is_due() {
+            log.note_overdue(expiry.pointer().start.offset + 1);
+        }
         drop(log);
-        expiry.with_holds(&holds).is_due().then(|| Self { partition, leader_epoch, expiry, holds })
+        is_due.then(|| Self { partition, leader_epoch, expiry, holds })
     }
 
     async fn into_move(self, tiering: &Tiering) -> Option<PointerMove> {
@@ -195,6 +199,11 @@ impl Due {
                 let manifest = loader.manifest(partition.key(), at, Asker::TASK)?;
                 let mut expiry = expiry.over(&manifest);
                 let first = loader.next_part(&mut Walk::new(manifest.entries), Asker::TASK, |it| expiry.keeps(it))?;
+                if let Some((first, log)) = first.as_ref().zip(partition.opened_log())
+                    && !expiry.with_holds(&without_firm(holds)).keeps(first)
+                {
+                    log.note_overdue(first.end);
+                }
                 Ok(expiry.start(first.as_ref()))
             });
             walked.await.ok()?

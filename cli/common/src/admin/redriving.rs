@@ -5,14 +5,14 @@ use std::pin::pin;
 use clap::Args;
 use weir_admin::finding::counted;
 use weir_admin::queues::dead_letters::{LetterError, Owner};
-use weir_admin::queues::doubt::Decision;
-use weir_admin::queues::redrive::{Limits, Redrive, Report};
+use weir_admin::queues::redrive::{Options, Redrive, Report};
 use weir_admin::text::shell::quoted;
 use weir_client::Admin;
-use weir_delivery::api::letter::leave_out_marked;
+use weir_delivery::api::letter::writers_of;
 
 use super::deliveries;
 use crate::error::{CommandError, Failure};
+use crate::input::confirm::Confirmation;
 use crate::output::{self, Format};
 use crate::process::interrupted::{end_by, signalled};
 
@@ -24,9 +24,28 @@ pub struct RedriveOptions {
     /// Only count the dead letters that would be redriven.
     #[arg(long)]
     dry_run: bool,
-    /// Decide about the letters that the last run named as perhaps sent: `send` them again, or `discard` them.
-    #[arg(long, value_name = "DECISION", conflicts_with = "dry_run")]
-    in_doubt: Option<Decision>,
+    #[command(flatten)]
+    appending: Appending,
+}
+
+/// The options for records that are appended to their topic.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct Appending {
+    /// Append records without a transaction. An interrupted or overlapping command can then append them twice.
+    #[arg(long)]
+    pub at_least_once: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
+}
+
+impl Appending {
+    /// Says that all readers of `topic` will get the records that are `what`, and asks a terminal.
+    pub fn confirm(self, what: &str, topic: &str) -> Result<(), CommandError> {
+        output::remark(&format!(
+            "{what} is appended to topic {topic} as a new record, which every reader of the topic gets"
+        ));
+        self.confirmation.ask(&format!("append to topic {topic}?"))
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -39,16 +58,16 @@ enum RedriveError {
 
 impl Failure for RedriveError {
     fn hint(&self) -> Option<String> {
-        if matches!(self, Self::Letters(LetterError::InDoubt(_))) {
-            let hint = "once that command has ended, redrive with `--in-doubt send`, which may double their records, or \
-                        with `--in-doubt discard`, which may leave them unsent";
-            return Some(hint.to_owned());
+        match self {
+            Self::Letters(LetterError::NoTransaction(_)) => {
+                Some("grant those rights, or add --at-least-once, which can append a record twice".to_owned())
+            }
+            Self::Letters(_) => None,
+            Self::Unsendable { topic, .. } => Some(format!(
+                "`weir consume {} --from earliest -e -o json` shows all dead letters; none is deleted",
+                quoted(topic)
+            )),
         }
-        let Self::Unsendable { topic, .. } = self else { return None };
-        Some(format!(
-            "`weir consume {} --from earliest -e -o json` shows all dead letters; none is deleted",
-            quoted(topic)
-        ))
     }
 }
 
@@ -58,11 +77,7 @@ impl From<LetterError> for CommandError {
             LetterError::Failed(failed) => failed.into(),
             LetterError::Position(error) => error.into(),
             LetterError::Copy(error) => error.into(),
-            LetterError::Shortened(_)
-            | LetterError::Busy(_)
-            | LetterError::TooFar
-            | LetterError::InDoubt(_)
-            | LetterError::Stale => RedriveError::Letters(error).into(),
+            error => RedriveError::Letters(error).into(),
         }
     }
 }
@@ -77,52 +92,70 @@ impl RedriveOptions {
         includes_superseded: bool,
         format: Format,
     ) -> Result<(), CommandError> {
-        let limits = Limits {
-            max_letters: self.max.map_or(usize::MAX, |max| usize::try_from(max).unwrap_or(usize::MAX)),
-            max_batch_bytes: None,
+        let mut options = Options {
+            max_letters: self.max.and_then(|max| max.try_into().ok()),
             dry_run: self.dry_run,
+            at_least_once: self.appending.at_least_once,
+            includes_superseded,
+            ..Options::default()
         };
-        let mut redrive = Redrive::new(admin, topic, owner, limits).await?;
         if matches!(owner, Owner::Topic(_)) {
-            let asked = leave_out_marked(admin.client(), topic, &mut redrive).await;
-            asked.map_err(|error| deliveries::failed("find the letters that were retried or discarded", error))?;
+            let found = writers_of(admin.client(), topic).await;
+            options.deliveries = found.map_err(|error| deliveries::failed("list the deliveries", error))?;
         }
-        redrive.decide(self.in_doubt);
-        if includes_superseded {
-            redrive.include_superseded();
-        }
-        let (mut outcome, mut ended_by) = (Ok(()), None);
-        while !redrive.is_done() && outcome.is_ok() && ended_by.is_none() {
-            let mut portion = pin!(redrive.send_portion(|remark| output::remark(&remark)));
-            // A signal ends the run after this portion, and a second one at once.
-            (ended_by, outcome) = tokio::select! {
-                biased;
-                signal = signalled() => (Some(signal), portion.await),
-                sent = &mut portion => (None, sent),
-            };
-        }
+        let mut redrive = Redrive::new(admin, topic, owner, options).await?;
+        // The user of `weir topic redrive` has asked for new records.
+        let mut may_append = self.dry_run || matches!(owner, Owner::Topic(_));
+        let mut ended_by = None;
+        let run = async {
+            while ended_by.is_none()
+                && let Some(portion) = redrive.next_portion(|remark| output::remark(&remark)).await?
+            {
+                if let Some(target) = portion.appends_to().filter(|_| !may_append) {
+                    self.appending.confirm("a dead letter whose original the queue cannot get back", target)?;
+                    may_append = true;
+                }
+                let mut sending = pin!(redrive.send(portion));
+                // A signal ends the run after this portion, and a second one at once.
+                tokio::select! {
+                    biased;
+                    signal = signalled() => {
+                        ended_by = Some(signal);
+                        sending.await?;
+                    }
+                    sent = &mut sending => sent?,
+                }
+            }
+            Ok::<_, CommandError>(())
+        };
+        let outcome = run.await;
+        redrive.finish().await;
         let report = redrive.report();
-        print(report, owner, format)?;
+        if outcome.is_ok() || report.sent > 0 {
+            print(report, owner, format)?;
+        }
         if let Some(signal) = ended_by {
             end_by(signal);
         }
         let unsendable = RedriveError::Unsendable { count: report.unsendable, topic: topic.to_owned() };
-        let all_sent = if report.unsendable == 0 { Ok(()) } else { Err(unsendable.into()) };
-        CommandError::both(outcome.map_err(CommandError::from), all_sent)
+        CommandError::both(outcome, if report.unsendable == 0 { Ok(()) } else { Err(unsendable.into()) })
     }
 }
 
 fn print(report: &Report, owner: Owner<'_>, format: Format) -> Result<(), CommandError> {
-    let topics = report.topics.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
     let verb = if report.dry_run { "would redrive" } else { "redrove" };
+    let letters = counted(report.sent, "dead letter");
+    let line = match (owner, report.appended) {
+        _ if report.sent == 0 => format!("{verb} no dead letters of {owner}"),
+        (Owner::Topic(name), _) | (Owner::Queue(name), 0) => format!("{verb} {letters} to {name}"),
+        (Owner::Queue(name), count) => {
+            format!("{verb} {letters} to {name}, with {} for every reader of its topic", counted(count, "new record"))
+        }
+    };
     match format {
         Format::Json => output::print_json(report)?,
-        Format::Table if report.sent == 0 => output::print(&format!("{verb} no dead letters of {owner}"))?,
-        Format::Table => output::print(&format!("{verb} {} to {topics}", counted(report.sent, "dead letter")))?,
+        Format::Table => output::print(&line)?,
     }
     report.remarks().iter().for_each(|remark| output::remark(remark));
-    if report.sent > 0 {
-        output::remark(&format!("every other group that reads {topics} gets these records again too"));
-    }
     Ok(())
 }

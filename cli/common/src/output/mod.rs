@@ -138,6 +138,23 @@ pub fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
+/// A key or a value for a terminal.
+pub fn record_text(bytes: Option<&[u8]>) -> String {
+    let Some(bytes) = bytes else { return "(null)".to_owned() };
+    let is_plain = |text: &&str| !text.contains(|it: char| it.is_control() && it != '\n' && it != '\t');
+    str::from_utf8(bytes).ok().filter(is_plain).map_or_else(|| "(binary)".to_owned(), str::to_owned)
+}
+
+/// A text of a user for a table's cell: on one line, and short.
+pub fn shortened(cell: String) -> String {
+    const MAX_CHARS: usize = 60;
+    let mut cell = cell.replace(char::is_control, " ");
+    if let Some((end, _)) = cell.char_indices().nth(MAX_CHARS) {
+        cell.replace_range(end.., "...");
+    }
+    cell
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -15,6 +15,7 @@ mod decoder;
 mod deserializer;
 mod group;
 mod limits;
+mod pipe;
 mod printer;
 mod queue;
 mod record_format;
@@ -54,6 +55,7 @@ use crate::terminal;
 use crate::terminal::progress::LateBar;
 use decoder::Decoder;
 use limits::Limits;
+use pipe::Pipe;
 use printer::{Field, Layout, Printer};
 use queue::{QueuePlan, Worker};
 use record_format::RecordFormat;
@@ -96,9 +98,9 @@ pub struct Arguments {
     #[arg(long, short, value_name = "GROUP", conflicts_with = "partitions", add = candidates::groups(),
           value_parser = clap::builder::NonEmptyStringValueParser::new())]
     group: Option<String>,
-    /// Receive records as a consumer of this queue, or share group, and acknowledge each once it is printed. The topics
+    /// Receive records as a consumer of this queue, or share group, and acknowledge each once its reader has it. The topics
     /// are those of the queue, unless others are given.
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["group", "from", "partitions", "read_committed"],
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["group", "from", "partitions", "read_committed", "read_uncommitted"],
           add = candidates::queues(), value_parser = clap::builder::NonEmptyStringValueParser::new())]
     queue: Option<String>,
     /// Run this shell command for each record of the queue. The value is on its standard input, the rest in variables
@@ -121,9 +123,12 @@ pub struct Arguments {
     /// Read only this partition; may be given many times.
     #[arg(long = "partition", short, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     partitions: Vec<i32>,
-    /// Show records of transactions only once they have committed.
+    /// Show records of transactions only once they have committed. This is the default.
     #[arg(long)]
     read_committed: bool,
+    /// Also show the records of open and aborted transactions.
+    #[arg(long, conflicts_with = "read_committed")]
+    read_uncommitted: bool,
     /// Print these fields before each value, with tabs between; JSON has them all.
     #[arg(long, value_enum, value_delimiter = ',')]
     show: Vec<Field>,
@@ -209,7 +214,7 @@ pub fn run(arguments: Arguments) -> Running<'static> {
         if let Some(plan) = queue {
             let worker = match &arguments.exec {
                 Some(line) => Worker::running(line, arguments.time_limit, decoder)?,
-                None => Worker::printing(start_writer(layout, decoder)?),
+                None => Worker::printing(Writer::start(printer(layout)?, decoder, Pipe::of_standard_output())?),
             };
             return queue::run(Admin::new(client), plan, worker).await;
         }
@@ -247,8 +252,12 @@ pub fn run_console(client: Client, plan: Plan, text: RecordText) -> Running<'sta
 
 /// Starts the thread that prints.
 fn start_writer(layout: Layout, decoder: Option<Decoder>) -> Result<Writer, CommandError> {
+    Writer::start(printer(layout)?, decoder, None)
+}
+
+fn printer(layout: Layout) -> Result<Printer<std::fs::File>, CommandError> {
     // The standard library's own handle would look for line feeds and write in smaller pieces.
-    Writer::start(Printer::new(terminal::standard_output().map_err(CommandError::Output)?, layout), decoder)
+    Ok(Printer::new(terminal::standard_output().map_err(CommandError::Output)?, layout))
 }
 
 impl Arguments {
@@ -293,7 +302,7 @@ impl Arguments {
     }
 
     fn plan(&self) -> Plan {
-        let isolation = if self.read_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
+        let isolation = if self.read_uncommitted { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
         Plan {
             selection: self.selection(),
             from: self.from.unwrap_or(LogPosition::Latest),
@@ -358,7 +367,20 @@ impl Reading {
     async fn note_ends(&mut self, partitions: &[TopicPartition]) -> Result<(), CommandError> {
         let Some(ends) = &mut self.limits.ends else { return Ok(()) };
         let new: Vec<_> = partitions.iter().filter(|partition| !ends.contains_key(partition)).cloned().collect();
-        let found = log_position::resolve(&self.client, &new, LogPosition::Latest, self.isolation).await?;
+        let mut found = log_position::resolve(&self.client, &new, LogPosition::Latest, self.isolation).await?;
+        if self.isolation == Isolation::ReadCommitted {
+            let all =
+                log_position::resolve(&self.client, &new, LogPosition::Latest, Isolation::ReadUncommitted).await?;
+            // Records that have arrived between the two requests are stable by now.
+            if all != found {
+                found = log_position::resolve(&self.client, &new, LogPosition::Latest, self.isolation).await?;
+            }
+            if let Some((partition, end)) = found.iter().find(|(partition, end)| all.get(*partition) > Some(*end)) {
+                remark(&format!(
+                    "an open transaction hides {partition} from offset {end} on; --read-uncommitted shows all"
+                ));
+            }
+        }
         ends.extend(found);
         Ok(())
     }

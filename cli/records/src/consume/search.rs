@@ -139,7 +139,7 @@ pub(super) fn query(arguments: &Arguments) -> Result<Option<Query>, CommandError
         direction: if options.newest_first { Direction::NewestFirst } else { Direction::OldestFirst },
         from,
         until: (!follows).then(|| options.until.map_or(Bound::End, Bound::from)),
-        uncommitted: options.uncommitted,
+        uncommitted: options.uncommitted || arguments.read_uncommitted,
         ..Query::new(topic)
     }))
 }

@@ -19,6 +19,7 @@ use weir_client::PolledRecords;
 
 use super::Offsets;
 use super::decoder::Decoder;
+use super::pipe::Pipe;
 use super::printer::Printer;
 use crate::error::CommandError;
 use crate::process::schema_thread;
@@ -37,9 +38,11 @@ pub(super) struct Writer {
 }
 
 impl Writer {
+    /// With a `pipe`, a record counts as printed only once that is read. A batch ends early if the reader goes.
     pub(super) fn start<W: Write + Send + 'static>(
         mut printer: Printer<W>,
         mut decoder: Option<Decoder>,
+        pipe: Option<Pipe>,
     ) -> Result<Self, CommandError> {
         let (batches, incoming) = threads::channel();
         let (outgoing, printed) = mpsc::unbounded_channel();
@@ -47,7 +50,7 @@ impl Writer {
         let stopped = is_stopped.clone();
         schema_thread(move || {
             for batch in incoming {
-                let outcome = print(&mut printer, decoder.as_mut(), batch, &stopped);
+                let outcome = print(&mut printer, decoder.as_mut(), pipe.as_ref(), batch, &stopped);
                 let is_over = outcome.is_err();
                 if is_over {
                     // The output ends with a whole record, unless it has failed itself.
@@ -99,6 +102,7 @@ impl Writer {
 fn print<W: Write>(
     printer: &mut Printer<W>,
     mut decoder: Option<&mut Decoder>,
+    pipe: Option<&Pipe>,
     batch: Vec<PolledRecords>,
     is_stopped: &AtomicBool,
 ) -> Result<Offsets, CommandError> {
@@ -106,22 +110,32 @@ fn print<W: Write>(
     'batch: for polled in &batch {
         let PolledRecords { partition, records, next_offset, .. } = polled;
         for (index, record) in records.iter().enumerate() {
-            if is_stopped.load(Ordering::Relaxed) {
-                if let Some(last) = index.checked_sub(1) {
-                    offsets.insert(partition.clone(), records[last].offset + 1);
-                }
+            let mut is_printed = !is_stopped.load(Ordering::Relaxed);
+            if is_printed {
+                let (time, mut record) = (polled.timestamp_type(record), Cow::Borrowed(record));
+                let decoded = match &mut decoder {
+                    Some(decoder) => decoder.decode(partition, record.to_mut())?,
+                    None => Decoded::default(),
+                };
+                let printed = printer.print(partition, &record, time, decoded);
+                is_printed = match pipe {
+                    None => printed.map(|()| true).map_err(CommandError::Output)?,
+                    Some(pipe) => printed
+                        .and_then(|()| printer.flush())
+                        .and_then(|()| pipe.until_read(is_stopped))
+                        .unwrap_or(false),
+                };
+            }
+            if !is_printed {
+                offsets.extend(index.checked_sub(1).map(|last| (partition.clone(), records[last].offset + 1)));
                 break 'batch;
             }
-            let (time, mut record) = (polled.timestamp_type(record), Cow::Borrowed(record));
-            let decoded = match &mut decoder {
-                Some(decoder) => decoder.decode(partition, record.to_mut())?,
-                None => Decoded::default(),
-            };
-            printer.print(partition, &record, time, decoded).map_err(CommandError::Output)?;
         }
         offsets.insert(partition.clone(), *next_offset);
     }
-    printer.flush().map_err(CommandError::Output)?;
+    if pipe.is_none() {
+        printer.flush().map_err(CommandError::Output)?;
+    }
     Ok(offsets)
 }
 
@@ -173,7 +187,7 @@ mod tests {
             let is_stopped = AtomicBool::new(false);
             let mut printer = Printer::new(StopsAfter(lines * line.len(), &is_stopped), Layout::Line(Vec::new()));
             let batch = vec![polled(0, &[line, line]), polled(1, &[line, line])];
-            assert_eq!(print(&mut printer, None, batch, &is_stopped).unwrap(), expected, "{lines}");
+            assert_eq!(print(&mut printer, None, None, batch, &is_stopped).unwrap(), expected, "{lines}");
         };
         check(1, Offsets::from([at(0, 1)]));
         check(3, Offsets::from([at(0, 9), at(1, 1)]));
@@ -193,7 +207,7 @@ mod tests {
             }
         }
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-        let mut writer = Writer::start(Printer::new(Closed, Layout::Line(Vec::new())), None).unwrap();
+        let mut writer = Writer::start(Printer::new(Closed, Layout::Line(Vec::new())), None, None).unwrap();
         writer.print(vec![polled(0, &["a"])]);
         writer.print(vec![polled(0, &["b"])]);
         assert!(!writer.has_room());

@@ -133,10 +133,14 @@ pub struct Owner {
     pub has_account: bool,
 }
 
-/// The records that one delivery still needs. They outlive `retention.ms` by `delivery.retention.hold.ms` at most.
+/// The records that one delivery still needs. They outlive their retention by `delivery.retention.hold.ms` at most.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
-    /// The delivery's topic.
+    /// The delivery's name.
+    pub delivery: String,
+    /// The name of its dead-letter topic, if the records are there. They are held whole if that has another id than `topic`.
+    pub dead_letter_topic: Option<String>,
+    /// The topic with the records.
     pub topic: TopicId,
     /// The first offset that is not delivered, by partition. A partition without an entry is held whole.
     pub offsets: BTreeMap<i32, i64>,

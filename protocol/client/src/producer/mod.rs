@@ -7,19 +7,21 @@
 pub(crate) mod conditional;
 pub(crate) mod partitioner;
 pub(crate) mod produce;
+pub(crate) mod transaction;
 
 use futures_util::future::BoxFuture;
 use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
-use weir_protocol::messages::{ApiKey, InitProducerIdRequest};
+use weir_protocol::messages::{ApiKey, InitProducerIdRequest, TransactionalId};
 use weir_protocol::records::{BatchBuilder, Header, NO_PRODUCER_EPOCH, NO_PRODUCER_ID};
 
 use crate::cluster::metadata::TopicMetadata;
 use crate::connection::retry::Failures;
 use crate::producer::partitioner::{Sticky, partition_for_key};
 use crate::producer::produce::produce;
+use crate::producer::transaction::Transaction;
 use crate::{Client, ClientError};
 use bytes::Bytes;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -62,6 +64,8 @@ pub struct ProducerConfig {
     pub names_refused_records: bool,
     /// Adds fields of Weir's own to each Produce request.
     pub tagged_fields: Option<TaggedFields>,
+    /// `transactional.id`. [`Producer::continue_in`] sets it.
+    pub transactional_id: Option<TransactionalId>,
 }
 
 /// Gives the tagged fields (KIP-482) of a request to a leader.
@@ -86,6 +90,7 @@ impl Default for ProducerConfig {
             create_topics: true,
             names_refused_records: false,
             tagged_fields: None,
+            transactional_id: None,
         }
     }
 }
@@ -144,7 +149,6 @@ pub struct Producer {
     config: ProducerConfig,
     sticky: Sticky,
     identity: Option<Identity>,
-    is_in_doubt: bool,
 }
 
 /// The producer id and the next sequence of each partition.
@@ -159,17 +163,14 @@ impl Producer {
     /// A producer on `client`'s connections. Sends no request yet.
     pub fn new(client: Client, config: ProducerConfig) -> Self {
         let start = RandomState::new().hash_one(0) as u32;
-        Self { client, config, sticky: Sticky::starting_at(start), identity: None, is_in_doubt: false }
+        Self { client, config, sticky: Sticky::starting_at(start), identity: None }
     }
 
-    /// Writes under this id in epoch 0, until a record fails. A partition without a next sequence begins at 0.
-    pub fn continue_as(&mut self, producer_id: i64, sequences: HashMap<TopicPartition, i32>) {
-        self.identity = Some(Identity { producer_id, producer_epoch: 0, sequences });
-    }
-
-    /// Whether a failed record may be in its log, or still arrive there. False if each failure so far was a final refusal.
-    pub fn is_in_doubt(&self) -> bool {
-        self.is_in_doubt
+    /// Writes in this transaction, until a record fails. A partition without a next sequence begins at 0.
+    pub fn continue_in(&mut self, transaction: &Transaction, sequences: HashMap<TopicPartition, i32>) {
+        self.config.transactional_id = Some(transaction.transactional_id.clone());
+        self.identity =
+            Some(Identity { producer_id: transaction.producer_id.0, producer_epoch: transaction.epoch, sequences });
     }
 
     /// Writes `records` to `topic`. Returns for each, in order, where it was written or why it was not.
@@ -305,6 +306,7 @@ impl Producer {
             let mut builder = BatchBuilder::with_capacity(self.config.codec, room);
             if let Some(identity) = &self.identity {
                 let sequence = identity.sequences.get(&partition).copied().unwrap_or(0);
+                builder = builder.transactional(self.config.transactional_id.is_some());
                 builder = builder.producer(identity.producer_id, identity.producer_epoch, sequence);
             }
             let mut taken = 0;
@@ -367,8 +369,6 @@ impl Producer {
                 }
                 Err(error) => {
                     self.client.invalidate(topic);
-                    self.is_in_doubt |=
-                        error.code().is_none_or(|it| it.is_retriable() || it == ErrorCode::UnknownServerError);
                     match queue.failures.add(self.client.config(), Instant::now(), error) {
                         Ok(pause) => longest_pause = longest_pause.max(pause),
                         // Later batches of the partition must not overtake this one.

@@ -65,7 +65,7 @@ pub(super) fn produce_request(
         .with_topic_id(id.unwrap_or_default())
         .with_partition_data(batches.into_iter().map(partition).collect());
     ProduceRequest::default()
-        .with_transactional_id(None)
+        .with_transactional_id(config.transactional_id.clone())
         .with_acks(config.acks as i16)
         .with_timeout_ms(config.acks_timeout.as_millis().min(i32::MAX as u128) as i32)
         .with_topic_data(vec![data])

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use weir_client::{Address, Admin, ClientError, CoordinatorKind};
 use weir_private::groups::{BOOKMARK_SUFFIX, SHARE};
 use weir_private::numbers::{FINISHED_TAG, KEEP_STATE_TAG};
+use weir_private::settlement::{Settled, Settlement};
 use weir_private::share::Finished;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
@@ -23,6 +24,8 @@ use weir_protocol::messages::{
     DescribeShareGroupOffsetsResponse, GroupId, StrBytes, TopicName,
 };
 
+use super::settlement;
+use super::share_offsets::begin_at;
 use crate::failure::Failed;
 
 /// The errors of Kafka's share coordinator.
@@ -78,6 +81,13 @@ impl Bookmark {
         self.0.get(partition).is_some_and(|(start, marks)| offset < *start || marks.contains(offset))
     }
 
+    /// The first offset from `from` on that is not settled.
+    pub(super) fn first_unsettled(&self, partition: &TopicPartition, from: i64) -> i64 {
+        let Some((start, Finished(marks))) = self.0.get(partition) else { return from };
+        let from = from.max(*start);
+        marks.get(marks.partition_point(|it| it.end <= from)).filter(|it| it.start <= from).map_or(from, |it| it.end)
+    }
+
     /// The number of these offsets that are not settled.
     pub(super) fn unsettled_in(&self, partition: &TopicPartition, offsets: Range<i64>) -> i64 {
         let Some((start, marks)) = self.0.get(partition) else { return (offsets.end - offsets.start).max(0) };
@@ -99,13 +109,55 @@ pub async fn queue_of<'a>(admin: &Admin, group: &'a str) -> Option<&'a str> {
     both_exist.then_some(queue)
 }
 
+/// Settles letters in one bookmark. Each call may be repeated, and none takes a letter back.
+pub(super) struct Marker<'a> {
+    admin: &'a Admin,
+    pub(super) group: String,
+    /// The partitions that the bookmark does not have yet, with their first offsets.
+    pub(super) unbegun: BTreeMap<TopicPartition, i64>,
+}
+
+impl<'a> Marker<'a> {
+    pub(super) fn new(admin: &'a Admin, group: String) -> Self {
+        Self { admin, group, unbegun: BTreeMap::new() }
+    }
+
+    /// Settles all letters before `offset`.
+    pub(super) async fn move_to(&mut self, partition: &TopicPartition, offset: i64) -> Result<(), Failed> {
+        if self.settle(partition, &Settlement::Purge(offset)).await?.is_some() {
+            return Ok(());
+        }
+        // Kafka would also move the bookmark back, behind the letters that another command has sent.
+        if Bookmark::read(self.admin, &self.group).await?.start(partition) < Some(offset) {
+            let offsets = [(partition.clone(), offset)].into();
+            begin_at(self.admin, &self.group, &offsets).await.map_err(|error| self.failed(error))?;
+        }
+        Ok(())
+    }
+
+    /// `None` if the leader is Kafka.
+    pub(super) async fn settle(
+        &mut self,
+        partition: &TopicPartition,
+        settlement: &Settlement,
+    ) -> Result<Option<Settled>, Failed> {
+        if let Some(start) = self.unbegun.remove(partition)
+            // Kafka would reset a bookmark that another command has begun meanwhile.
+            && Bookmark::read(self.admin, &self.group).await?.start(partition).is_none()
+        {
+            begin(self.admin, &self.group, partition, start).await.map_err(|error| self.failed(error))?;
+        }
+        let settled = settlement::settle(self.admin.client(), &self.group, partition, settlement).await;
+        settled.map_err(|error| self.failed(error))
+    }
+
+    fn failed(&self, error: ClientError) -> Failed {
+        Failed::new(format!("record in group {} which dead letters were redriven", self.group), error)
+    }
+}
+
 /// Gives the bookmark a partition, unless it has that already. `log_start` is the partition's first offset.
-pub(super) async fn begin(
-    admin: &Admin,
-    group: &str,
-    partition: &TopicPartition,
-    log_start: i64,
-) -> Result<(), ClientError> {
+async fn begin(admin: &Admin, group: &str, partition: &TopicPartition, log_start: i64) -> Result<(), ClientError> {
     let partitions =
         vec![AlteredPartition::default().with_partition_index(partition.partition.get()).with_start_offset(log_start)];
     let topic = TopicName(StrBytes::from_string(partition.topic.to_string()));

@@ -11,7 +11,6 @@ use weir_protocol::ordered::Ordered;
 
 use super::bookmark::Bookmark;
 use super::copies::CopyError;
-use super::doubt::Doubt;
 use super::letter::Letter;
 use crate::failure::Failed;
 use crate::log_position::{self, LogPosition, PositionError};
@@ -43,18 +42,29 @@ pub enum LetterError {
     /// The partition no longer reaches an offset that it had.
     #[error("{0} has become shorter while it was read; its topic may have been created again")]
     Shortened(TopicPartition),
-    /// Other commands keep the bookmark busy.
-    #[error("other redrives or retries keep working on the dead letters in {0}; try again when they have ended")]
-    Busy(TopicPartition),
-    /// Letters may have been sent, and the user must decide.
-    #[error("{0}")]
-    InDoubt(Box<Doubt>),
-    /// The command has taken so long that another may have sent its letters.
-    #[error("the command was suspended or stalled for too long to go on safely; run it again")]
-    Stale,
-    /// The bookmark cannot hold the mark.
-    #[error("two million unsettled letters precede this one; redrive or purge those first")]
-    TooFar,
+    /// The user lacks a right to the transaction.
+    #[error(
+        "records are appended in a transaction, which needs Write on the transactional id {0}, and Read on the group of that name"
+    )]
+    NoTransaction(String),
+    /// Another command has fenced this one.
+    #[error("another redrive or retry has taken over; it goes on where this one has stopped")]
+    TakenOver,
+    /// The letter at this place is a delivery's.
+    #[error(
+        "the dead letter at offset {offset} belongs to delivery {delivery}: `weir delivery redrive {delivery}` sends it to its target alone"
+    )]
+    OfDelivery {
+        /// Its offset.
+        offset: i64,
+        /// The delivery's name.
+        delivery: String,
+    },
+    /// A share partition has no room for the change.
+    #[error(
+        "a partition can have two million unfinished records or unsettled letters; work off, redrive or purge earlier ones first"
+    )]
+    Full,
     /// The letters follow a link's source.
     #[error(transparent)]
     Copy(#[from] CopyError),
@@ -86,11 +96,6 @@ impl<'a> Owner<'a> {
             Self::Queue(queue) => format!("{queue}{BOOKMARK_SUFFIX}"),
             Self::Topic(topic) => format!("{topic}{TOPIC_BOOKMARK_SUFFIX}"),
         }
-    }
-
-    /// The group that holds its claims, on brokers that store no shipments. No queue can have this bookmark.
-    pub fn claim_group(self) -> String {
-        self.bookmark_group() + BOOKMARK_SUFFIX
     }
 }
 

@@ -10,6 +10,10 @@ use weir_protocol::share::dead_letter;
 
 /// The header with the name of the delivery that has written a letter.
 pub const DELIVERY: &str = "__dlq.errors.delivery.name";
+/// The last header of a delivery's letter: `VERSION.ROUND.REDRIVE.MAC`.
+pub const SIGNATURE: &str = "__dlq.errors.delivery.signature";
+/// The version of that header if the letter's value is its record, encrypted.
+pub const ENCRYPTED_VERSION: &str = "2";
 
 /// The time by which a producer's clock may be ahead of a broker's.
 const CLOCK_SKEW_MS: i64 = 60_000;
@@ -110,17 +114,29 @@ impl<'a> Letter<'a> {
         Some(Origin { partition: TopicPartition::new(self.topic()?, index), offset: self.number("offset")? })
     }
 
+    /// The signature that it claims. Only its delivery can verify that.
+    pub fn signature(&self) -> Option<&'a str> {
+        let (_, signature) = self.record.headers.last().filter(|(name, _)| name == SIGNATURE)?;
+        str::from_utf8(signature.as_ref()?).ok()
+    }
+
+    /// Whether only its delivery can read its record, because that has masked fields.
+    pub fn is_encrypted(&self) -> bool {
+        self.signature().and_then(|it| it.split('.').next()) == Some(ENCRYPTED_VERSION)
+    }
+
     /// Whether it has its record's key and value. A record with neither looks like one that a broker has not copied.
     pub fn has_copy(&self) -> bool {
         let always_copies = self.queue().is_none() && self.last(dead_letter::OMITTED).is_none();
-        self.record.key.is_some() || self.record.value.is_some() || always_copies
+        !self.is_encrypted() && (self.record.key.is_some() || self.record.value.is_some() || always_copies)
     }
 
     /// Whether `record`, which is at the letter's origin, is the one that was given up. A topic that is created again repeats
-    /// offsets. Kafka's letters and some stored ones name no timestamp, but no letter is older than its record.
+    /// offsets. Some letters have neither a timestamp nor a copy, but no letter is older than its record.
     pub(super) fn stands_for(&self, record: &Record) -> bool {
         match self.last(dead_letter::TIMESTAMP) {
             Some(timestamp) => timestamp == record.timestamp.to_string().as_bytes(),
+            None if self.has_copy() => (&self.record.key, &self.record.value) == (&record.key, &record.value),
             None => record.timestamp <= self.record.timestamp.saturating_add(CLOCK_SKEW_MS),
         }
     }
@@ -128,11 +144,8 @@ impl<'a> Letter<'a> {
     /// `record` as it is written again, without the headers of this kind of letter. It gets a new timestamp, so that Kafka's
     /// retention does not delete it at once. It is a copy, which does not keep the memory of a whole fetch alive.
     pub(super) fn revived(&self, record: &Record) -> NewRecord {
-        let copy = |bytes: &Bytes| Bytes::copy_from_slice(bytes);
-        let is_own = |name: &Bytes| !self.dialect.prefixes.iter().any(|prefix| name.starts_with(prefix.as_bytes()));
-        let headers = record.headers.iter().filter(|(name, _)| is_own(name));
-        let headers = headers.map(|(name, value)| (copy(name), value.as_ref().map(copy))).collect();
-        let (key, value) = (record.key.as_ref().map(copy), record.value.as_ref().map(copy));
+        let Record { key, value, mut headers, .. } = detached(record);
+        headers.retain(|(name, _)| !self.dialect.prefixes.iter().any(|prefix| name.starts_with(prefix.as_bytes())));
         NewRecord { key, value, headers, ..NewRecord::default() }
     }
 
@@ -159,6 +172,13 @@ impl<'a> Letter<'a> {
         };
         (number >= 0).then_some(number)
     }
+}
+
+/// A copy that does not keep the memory of a whole batch alive.
+pub fn detached(record: &Record) -> Record {
+    let copy = |bytes: &Bytes| Bytes::copy_from_slice(bytes);
+    let headers = record.headers.iter().map(|(name, value)| (copy(name), value.as_ref().map(copy))).collect();
+    Record { key: record.key.as_ref().map(copy), value: record.value.as_ref().map(copy), headers, ..*record }
 }
 
 /// The size of a record's content.
@@ -206,13 +226,16 @@ mod tests {
     }
 
     #[test]
-    fn a_letter_stands_for_the_record_with_its_timestamp_or_else_for_any_that_is_not_much_younger() {
+    fn a_letter_stands_for_the_record_with_its_timestamp_or_content_or_else_for_any_that_is_not_much_younger() {
         let stands_for = |headers: &[_]| {
-            let found = letter(headers);
+            let found = Record { value: None, ..letter(headers) };
             [5, 6, 70_000].map(|timestamp| Letter::of(&found).unwrap().stands_for(&Record { timestamp, ..letter(&[]) }))
         };
         assert_eq!(stands_for(&[(dead_letter::TIMESTAMP, "5")]), [true, false, false]);
-        assert_eq!(stands_for(&[(TOPIC, "a")]), [true, true, false]);
+        assert_eq!(stands_for(&[(GROUP, "a")]), [true, true, false]);
+        let copy = letter(&[(GROUP, "a")]);
+        let records = [letter(&[]), Record { value: Some("w".into()), ..letter(&[]) }];
+        assert_eq!(records.map(|record| Letter::of(&copy).unwrap().stands_for(&record)), [true, false]);
     }
 
     #[test]

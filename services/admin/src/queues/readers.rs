@@ -43,9 +43,8 @@ pub async fn names(admin: &Admin) -> Result<GroupNames, Failed> {
     Ok(names)
 }
 
-/// The owner of the dead letters whose bookmark or claims `group` holds. A consumer in such a group would settle them unsent.
+/// The owner of the dead letters whose bookmark `group` is. A consumer in such a group would settle them unsent.
 pub async fn bookmark_owner<'a>(admin: &Admin, group: &'a str) -> Option<Owner<'a>> {
-    let group = group.strip_suffix(BOOKMARK_SUFFIX).filter(|it| it.ends_with(BOOKMARK_SUFFIX)).unwrap_or(group);
     let queue = bookmark::queue_of(admin, group).await;
     queue.map(Owner::Queue).or(group.strip_suffix(TOPIC_BOOKMARK_SUFFIX).map(Owner::Topic))
 }

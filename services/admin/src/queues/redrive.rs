@@ -1,146 +1,90 @@
-//! Writes the records of dead letters to their partitions again.
+//! Has the records of dead letters delivered again.
 //!
 //! ```text
-//! read letters behind the bookmark ──► send and mark them (`courier`) ──► move the bookmark
+//!                                   ┌─► revive the originals in the queue ──┐
+//! read letters behind the bookmark ─┤                                       ├─► move the bookmark
+//!                                   └─► append new records (`append`) ──────┘
 //! ```
 //!
-//! A run ends where the dead-letter topic ended at its start, so records that die again wait for the next. No letter is
-//! deleted. The letters of a topic pass a `Screen` first.
+//! A queue's letter is revived if its original is still there. The queue ignores a letter that it has revived before, so runs
+//! may overlap or be interrupted. Any other letter is appended, after a `Screen` if it is a topic's.
+//!
+//! A run ends where the dead-letter topic ended at its start, so records that die again wait for the next. No letter is deleted.
 
-mod claim;
-mod courier;
-mod seal;
+mod append;
+mod report;
 pub mod single;
-mod writer;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
-use serde::Serialize;
+use futures_util::future::try_join_all;
 use weir_client::{Admin, Isolation};
-use weir_private::settlement::MAX_SHIPMENT_LETTERS;
+use weir_private::settlement::{MAX_REVIVED_LETTERS, Revival, RevivedLetter, Settled, Settlement, key_hash};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
 
-use super::bookmark::Bookmark;
+use super::bookmark::{Bookmark, Marker};
 use super::dead_letters::{self, LETTER_ISOLATION, LetterError, MAX_TOPIC_BYTES, Owner, Ranges, Unsettled};
-use super::doubt::Decision;
 use super::later::Standing;
 use super::letter::{self, Letter, Origin};
 use super::reader::Reader;
 use super::screen::Screen;
 use super::share_offsets::share_offsets;
+use super::{copies, settlement};
+use crate::brokers;
 use crate::failure::Failed;
-use crate::finding::counted;
-use crate::text::shell::quoted;
 use crate::topics::lookup::partitions_of;
-use courier::Courier;
-use writer::Outgoing;
+use append::{Appender, Outgoing};
+pub use report::Report;
 
-/// Most offsets between the letters of a portion. The bookmark needs an entry for each, also where compaction left no record.
-const PORTION_OFFSETS: i64 = 100_000;
 /// The size at which a portion ends.
 pub const PORTION_BYTES: usize = 8 << 20;
+/// Most records in one transaction.
+const MAX_APPENDED: usize = 1_000;
 
-/// The bounds of a run.
-#[derive(Clone, Copy, Debug)]
-pub struct Limits {
+/// The bounds and the choices of a run.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
     /// Most letters that are sent.
-    pub max_letters: usize,
+    pub max_letters: Option<usize>,
     /// Bounds the memory: batches are fetched one by one, and one that unpacks to more ends the run.
     pub max_batch_bytes: Option<usize>,
     /// Whether the letters are only counted.
     pub dry_run: bool,
+    /// Whether records are appended without a transaction.
+    pub at_least_once: bool,
+    /// Whether a topic also gets the letters whose key has a later record, or may have one.
+    pub includes_superseded: bool,
+    /// The deliveries that use the dead-letter topic, each with the time of its creation. The run ends at one of their letters.
+    pub deliveries: BTreeMap<String, i64>,
 }
 
-/// The outcome of a run so far.
-#[derive(Debug, Default, Serialize)]
-pub struct Report {
-    /// The name of the letters' owner.
-    pub name: String,
-    /// Whether nothing is written.
-    pub dry_run: bool,
-    /// Records that were written, or would be.
-    pub sent: usize,
-    /// The topics of these records.
-    pub topics: BTreeSet<String>,
-    /// Letters of this owner that were passed over, because their records cannot be found.
-    pub unsendable: usize,
-    /// Records in the dead-letter topic that are no letters of this owner.
-    pub foreign: usize,
-    /// Letters that were skipped, because an earlier one stands for the same record.
-    #[serde(skip_serializing_if = "is_zero")]
-    pub repeated: usize,
-    /// Letters that were skipped, because their key has a later record.
-    #[serde(skip_serializing_if = "is_zero")]
-    pub superseded: usize,
-    /// Letters that were skipped, because their delivery no longer knows whether they were discarded.
-    #[serde(skip_serializing_if = "is_zero")]
-    pub forgotten: usize,
-    /// The delivery that has written the last letter, if one has.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub delivery: Option<String>,
-    /// The letters in doubt that were discarded, in words.
-    #[serde(skip)]
-    discarded: Option<String>,
-    /// Whether keys were not checked, because the user may not see if the topic is compacted.
-    #[serde(skip)]
-    is_unchecked: bool,
+/// The way back of a letter's record.
+enum Way {
+    Revive(TopicPartition, RevivedLetter),
+    Append(Outgoing),
 }
 
-fn is_zero(count: &usize) -> bool {
-    *count == 0
+/// Letters that are read, and not sent yet.
+pub struct Portion {
+    partition: TopicPartition,
+    /// The offset after them. `None` for a single letter, which leaves earlier ones as they are.
+    end: Option<i64>,
+    ways: Vec<Way>,
 }
-
-impl Report {
-    fn add(&mut self, sent: &Outgoing) {
-        self.sent += 1;
-        self.topics.insert(sent.target.topic.to_string());
-    }
-
-    /// Lines about the letters that were skipped or not checked, and about a better command.
-    pub fn remarks(&self) -> Vec<String> {
-        let skipped = |count, cause| (count > 0).then(|| format!("skipped {} {cause}", counted(count, "dead letter")));
-        let unchecked =
-            format!("keys were not checked for later records, which needs DescribeConfigs on {}", self.name);
-        let better = |name: &String| {
-            let command = format!("weir delivery redrive {}", quoted(name));
-            format!(
-                "`{command}` sends a delivery's dead letters to its target alone; using both commands sends them twice"
-            )
-        };
-        let remarks = [
-            skipped(self.repeated, "whose record an earlier one stands for"),
-            skipped(self.superseded, "whose key has a later record"),
-            skipped(self.forgotten, "that a delivery has redriven or discarded long ago"),
-            self.discarded.as_ref().map(|letters| format!("discarded {letters}, which were in doubt")),
-            self.is_unchecked.then_some(unchecked),
-            self.delivery.as_ref().map(better),
-        ];
-        remarks.into_iter().flatten().collect()
-    }
-}
-
-/// A delivery's reason to keep one of its letters from a redrive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LeftOut {
-    /// It was retried or discarded.
-    Marked,
-    /// It may have had a mark that has made room for later ones.
-    Forgotten,
-}
-
-/// A test of a record in the dead-letter topic.
-type LetterTest = Box<dyn Fn(&Record) -> Option<LeftOut> + Send + Sync>;
 
 /// One run.
 pub struct Redrive<'a> {
     admin: &'a Admin,
     owner: Owner<'a>,
-    /// `None` in a dry run.
-    courier: Option<Courier<'a>>,
-    /// The bookmark at the start. It only saves work: the courier sends no letter that is settled since.
+    options: Options,
+    /// Whether the brokers can revive records and mark single letters.
+    is_weir: bool,
+    marker: Marker<'a>,
+    appender: Appender<'a>,
+    /// The bookmark as it was last read.
     settled: Bookmark,
     /// The offsets in the owner's partitions. A letter can name any topic, and only these are written to.
     sources: Ranges,
@@ -149,64 +93,80 @@ pub struct Redrive<'a> {
     letters: Reader,
     originals: Reader,
     screen: Option<Screen<'a>>,
-    checks_keys: bool,
-    left_out: LetterTest,
-    max_letters: usize,
     report: Report,
 }
 
-impl<'a> Redrive<'a> {
-    /// A run over the letters of `owner` in `topic`.
-    pub async fn new(admin: &'a Admin, topic: &str, owner: Owner<'a>, limits: Limits) -> Result<Self, LetterError> {
-        let letters = dead_letters::letters(admin, owner, &partitions_of(admin, topic).await?).await?;
-        let courier = if limits.dry_run { None } else { Some(Courier::new(admin, topic, owner, &letters).await?) };
-        let Unsettled { ranges: mut unread, bookmark: settled } = letters;
-        unread.retain(|_, offsets| !offsets.is_empty());
-        let (name, partitions) = match owner {
-            Owner::Queue(queue) => (queue, share_offsets(admin, queue).await?.into_keys().collect()),
-            Owner::Topic(topic) => (topic, partitions_of(admin, topic).await?),
-        };
-        let screen = match owner {
-            Owner::Queue(_) => None,
-            Owner::Topic(topic) => Some(Screen::new(admin, topic, limits.max_batch_bytes).await?),
-        };
-        Ok(Self {
-            admin,
-            owner,
-            courier,
-            settled,
-            sources: dead_letters::kept(admin, &partitions, Isolation::ReadUncommitted).await?,
-            unread,
-            letters: Reader::new(admin, LETTER_ISOLATION, limits.max_batch_bytes),
-            originals: Reader::new(admin, Isolation::ReadUncommitted, limits.max_batch_bytes),
-            screen,
-            checks_keys: true,
-            left_out: Box::new(|_| None),
-            max_letters: limits.max_letters,
-            report: Report { name: name.to_owned(), dry_run: limits.dry_run, ..Report::default() },
-        })
-    }
-
-    /// Also sends the letters whose key has a later record, or may have one.
-    pub fn include_superseded(&mut self) {
-        self.checks_keys = false;
-    }
-
-    /// Decides about the first letters in doubt that the run meets. Without a decision, they end the run.
-    pub fn decide(&mut self, decision: Option<Decision>) {
-        if let Some(courier) = &mut self.courier {
-            courier.decision = decision;
+impl Way {
+    /// The offset of the letter.
+    fn offset(&self) -> i64 {
+        match self {
+            Self::Revive(_, letter) => letter.offset,
+            Self::Append(letter) => letter.offset,
         }
     }
 
-    /// Leaves out the letters that are settled by other means than the bookmark.
-    pub fn leave_out(&mut self, test: impl Fn(&Record) -> Option<LeftOut> + Send + Sync + 'static) {
-        self.left_out = Box::new(test);
+    fn appended(&self) -> Option<&Outgoing> {
+        if let Self::Append(letter) = self { Some(letter) } else { None }
     }
+}
 
-    /// Whether all letters are read, or enough are sent.
-    pub fn is_done(&self) -> bool {
-        self.unread.is_empty() || self.report.sent >= self.max_letters
+impl Portion {
+    /// A topic that gets new records from it.
+    pub fn appends_to(&self) -> Option<&str> {
+        self.ways.iter().find_map(Way::appended).map(|letter| &*letter.target.topic)
+    }
+}
+
+impl<'a> Redrive<'a> {
+    /// A run over the letters of `owner` in `topic`. Fails if they follow a link's source.
+    pub async fn new(
+        admin: &'a Admin,
+        topic: &'a str,
+        owner: Owner<'a>,
+        options: Options,
+    ) -> Result<Self, LetterError> {
+        let (name, decisive, partitions, screen) = match owner {
+            Owner::Queue(queue) => (queue, topic, share_offsets(admin, queue).await?.into_keys().collect(), None),
+            // The target may be promoted before its dead-letter topic.
+            Owner::Topic(target) => {
+                let screen = Screen::new(admin, target, options.max_batch_bytes).await?;
+                (target, target, partitions_of(admin, target).await?, Some(screen))
+            }
+        };
+        let of_letters = partitions_of(admin, topic).await?;
+        let Unsettled { ranges: mut unread, bookmark: mut settled } =
+            dead_letters::letters(admin, owner, &of_letters).await?;
+        let mut marker = Marker::new(admin, owner.bookmark_group());
+        for (partition, offsets) in unread.iter().filter(|(partition, _)| settled.start(partition).is_none()) {
+            marker.unbegun.insert(partition.clone(), offsets.start);
+        }
+        let indexes = of_letters.iter().map(|it| it.partition.get()).collect();
+        let mut appender = Appender::new(admin, topic, indexes, &marker, options.at_least_once);
+        if !options.dry_run {
+            copies::refuse(admin, format!("send or discard dead letters of {owner}"), &[decisive]).await?;
+            match appender.settle_receipts(&mut marker).await {
+                Ok(true) => settled = Bookmark::read(admin, &marker.group).await?,
+                Ok(false) | Err(LetterError::NoTransaction(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        unread.retain(|_, offsets| !offsets.is_empty());
+        let is_weir = brokers::is_weir(admin.client()).await;
+        Ok(Self {
+            admin,
+            owner,
+            is_weir: is_weir.map_err(|error| Failed::new("describe the cluster", error))?,
+            marker,
+            appender,
+            settled,
+            sources: dead_letters::kept(admin, &partitions, Isolation::ReadUncommitted).await?,
+            unread,
+            letters: Reader::new(admin, LETTER_ISOLATION, options.max_batch_bytes),
+            originals: Reader::new(admin, Isolation::ReadUncommitted, options.max_batch_bytes),
+            screen,
+            report: Report::new(name, options.dry_run),
+            options,
+        })
     }
 
     /// The outcome so far.
@@ -214,145 +174,231 @@ impl<'a> Redrive<'a> {
         &self.report
     }
 
-    /// The warning that letters can be sent twice, once the run has begun to send without a claim.
-    pub fn warning(&self) -> Option<String> {
-        self.courier.as_ref()?.warning()
+    /// Reads the next letters, and calls `remark` for each that cannot be sent. `None` once all are read, or enough are sent.
+    pub async fn next_portion(
+        &mut self,
+        mut remark: impl FnMut(String) + Send,
+    ) -> Result<Option<Portion>, LetterError> {
+        let wanted = self.options.max_letters.map_or(usize::MAX, |max| max.saturating_sub(self.report.sent));
+        let Some((partition, mut offsets)) = self.unread.pop_first().filter(|_| wanted > 0) else { return Ok(None) };
+        let letters = self.read(&partition, &mut offsets, wanted.min(MAX_REVIVED_LETTERS)).await?;
+        let mut ways = Vec::new();
+        for (found, way) in letters.iter().zip(self.ways(&letters).await?) {
+            let standing = match &way {
+                Ok(_) => self.screen(&partition, found, offsets.end).await?,
+                Err(_) => Some(Standing::Current),
+            };
+            let cause = match (way, standing) {
+                (Ok(way), Some(Standing::Current)) => {
+                    ways.push(way);
+                    continue;
+                }
+                (Ok(_), Some(Standing::Superseded)) => {
+                    self.report.superseded += 1;
+                    continue;
+                }
+                (Ok(_), None) => {
+                    self.report.repeated += 1;
+                    continue;
+                }
+                (Ok(_), Some(Standing::Unknown)) => "retention hides whether its key has a later record".to_owned(),
+                (Err(cause), _) => cause,
+            };
+            self.report.unsendable += 1;
+            remark(format!("the dead letter at offset {} of {partition} is skipped: {cause}", found.offset));
+        }
+        let end = Some(offsets.start);
+        if !offsets.is_empty() {
+            self.unread.insert(partition.clone(), offsets);
+        }
+        Ok(Some(Portion { partition, end, ways }))
     }
 
-    /// Sends the next letters, and calls `remark` for each that it skips, and with warnings. After an error, the run is over.
-    pub async fn send_portion(&mut self, mut remark: impl FnMut(String)) -> Result<(), LetterError> {
-        let Some((partition, mut offsets)) = self.unread.pop_first() else { return Ok(()) };
-        let letters = self.read_portion(&partition, &mut offsets, &mut remark).await?;
-        if let Some(courier) = &mut self.courier {
-            if let Some(first) = letters.first() {
-                // This also proves the right to move the bookmark, without which each run would send the same letters.
-                Box::pin(courier.move_to(&partition, first.offset)).await?;
-            }
-            // Boxed, to keep the futures of the callers small.
-            let unshipped = Box::pin(courier.send(&partition, letters, |letter| self.report.add(letter))).await?;
-            if !unshipped.is_empty() {
-                Box::pin(courier.send_claimed(&partition, unshipped, |letter| self.report.add(letter), remark)).await?;
-            }
-            self.report.discarded.clone_from(&courier.discarded);
-            Box::pin(courier.move_to(&partition, offsets.start)).await?;
-        } else {
-            letters.iter().for_each(|letter| self.report.add(letter));
+    /// Sends a portion, and settles its letters. After an error, the run is over.
+    pub async fn send(&mut self, Portion { partition, end, mut ways }: Portion) -> Result<(), LetterError> {
+        if self.options.dry_run {
+            ways.iter().for_each(|way| self.report.add(way));
+            return Ok(());
         }
-        if !offsets.is_empty() {
-            self.unread.insert(partition, offsets);
+        if let Some(start) = self.marker.unbegun.get(&partition).copied().or(self.settled.start(&partition))
+            && self.report.sent == 0
+        {
+            // This proves the right to move the bookmark, without which each run would send the same letters.
+            self.marker.move_to(&partition, start).await?;
+        }
+        if ways.iter().any(|way| way.appended().is_some()) && self.appender.take_over(&mut self.marker).await? {
+            self.settled = Bookmark::read(self.admin, &self.marker.group).await?;
+            ways.retain(|way| !self.settled.is_settled(&partition, way.offset()));
+        }
+        for run in ways.chunk_by(|one, next| one.appended().is_some() == next.appended().is_some()) {
+            let appended = Vec::from_iter(run.iter().filter_map(Way::appended));
+            if appended.is_empty() {
+                self.revive(&partition, end.is_some(), run).await?;
+            }
+            for letters in appended.chunks(MAX_APPENDED) {
+                let on_sent = |letter: &Outgoing| self.report.add_appended(letter);
+                let place = (&partition, end.is_some());
+                // Boxed, to keep the futures of the callers small.
+                Box::pin(self.appender.append(&mut self.marker, place, letters, on_sent)).await?;
+            }
+        }
+        match (end, &ways[..]) {
+            (Some(end), _) => self.marker.move_to(&partition, end).await?,
+            (None, [Way::Revive(_, it)]) => {
+                drop(self.marker.settle(&partition, &Settlement::Discard(it.offset)).await?)
+            }
+            (None, _) => {}
         }
         Ok(())
     }
 
-    /// Takes a portion off `offsets`, and returns its letters that are to be sent.
-    async fn read_portion(
+    /// Tidies up after the last portion. A failure leaves only what the next run does anyway.
+    pub async fn finish(&mut self) {
+        let _ = self.appender.finish().await;
+    }
+
+    async fn revive(&mut self, partition: &TopicPartition, is_sweep: bool, ways: &[Way]) -> Result<(), LetterError> {
+        let (Owner::Queue(queue) | Owner::Topic(queue)) = self.owner;
+        let log = key_hash(partition.to_string().as_bytes()).get();
+        let mut revivals = BTreeMap::new();
+        for way in ways {
+            let Way::Revive(target, letter) = way else { continue };
+            revivals.entry(target).or_insert(Revival { log, is_sweep, letters: Vec::new() }).letters.push(*letter);
+        }
+        let client = self.admin.client();
+        let requests = Vec::from_iter(revivals.into_iter().map(|(target, revival)| async move {
+            let count = revival.letters.len();
+            match settlement::settle(client, queue, target, &Settlement::Revive(revival)).await {
+                Ok(Some(Settled::Done)) => Ok((target, count, 0)),
+                Ok(Some(Settled::Repeated(letters))) => Ok((target, count, letters.len().min(count))),
+                Ok(Some(Settled::Full) | None) => Err(LetterError::Full),
+                Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                    Err(LetterError::Shortened(target.clone()))
+                }
+                Err(error) => {
+                    Err(Failed::new(format!("give queue {queue} its records in {target} again"), error).into())
+                }
+            }
+        }));
+        for (target, count, repeated) in try_join_all(requests).await? {
+            self.report.add_revived(target, count - repeated);
+            self.report.redriven_before += repeated;
+        }
+        Ok(())
+    }
+
+    /// Takes a portion off `offsets`, and returns copies of the owner's unsettled letters in it.
+    async fn read(
         &mut self,
         partition: &TopicPartition,
         offsets: &mut Range<i64>,
-        mut remark: impl FnMut(String),
-    ) -> Result<Vec<Outgoing>, LetterError> {
-        let mut letters = Vec::<Outgoing>::new();
+        wanted: usize,
+    ) -> Result<Vec<Record>, LetterError> {
+        let mut letters = Vec::new();
         let mut bytes = 0;
-        for _ in 0..MAX_SHIPMENT_LETTERS {
-            if self.report.sent + letters.len() >= self.max_letters || bytes >= PORTION_BYTES {
+        for _ in 0..MAX_REVIVED_LETTERS {
+            if letters.len() >= wanted || bytes >= PORTION_BYTES {
                 break;
             }
-            let end = letters.first().map_or(offsets.end, |first| offsets.end.min(first.offset + PORTION_OFFSETS));
-            let Some(found) = self.letters.first_in(partition, offsets.start..end).await? else {
-                offsets.start = end;
+            let Some(found) = self.letters.first_in(partition, offsets.clone()).await? else {
+                offsets.start = offsets.end;
                 break;
             };
+            match Letter::of(&found).filter(|letter| self.owner.has(letter)) {
+                None => self.report.foreign += 1,
+                Some(_) if self.settled.is_settled(partition, found.offset) => {}
+                Some(letter) => {
+                    let is_alive =
+                        |name: &&str| self.options.deliveries.get(*name).is_some_and(|ms| *ms <= found.timestamp);
+                    if let Some(delivery) = letter.signature().and(letter.delivery()).filter(is_alive) {
+                        if letters.is_empty() {
+                            return Err(LetterError::OfDelivery {
+                                offset: found.offset,
+                                delivery: delivery.to_owned(),
+                            });
+                        }
+                        break;
+                    }
+                    // A letter without a copy may stand for a large record.
+                    let is_small = letter.has_copy() || self.revives();
+                    bytes += if is_small { letter::size_bytes(&found) } else { PORTION_BYTES / 8 };
+                    letters.push(letter::detached(&found));
+                }
+            }
             offsets.start = found.offset + 1;
-            let Some(letter) = Letter::of(&found).filter(|letter| self.owner.has(letter)) else {
-                self.report.foreign += 1;
-                continue;
-            };
-            if self.settled.is_settled(partition, found.offset) {
-                continue;
-            }
-            if let Some(reason) = (self.left_out)(&found) {
-                self.report.forgotten += usize::from(reason == LeftOut::Forgotten);
-                continue;
-            }
-            let record = match self.record_of(&letter, &found).await? {
-                Ok(record) => match self.screen(partition, &letter, &found, offsets.end).await? {
-                    Some(Standing::Current) => Ok(record),
-                    Some(Standing::Unknown) => Err("retention hides whether its key has a later record".to_owned()),
-                    Some(Standing::Superseded) => {
-                        self.report.superseded += 1;
-                        continue;
-                    }
-                    None => {
-                        self.report.repeated += 1;
-                        continue;
-                    }
-                },
-                Err(cause) => Err(cause),
-            };
-            match record {
-                Ok((target, record)) => {
-                    bytes += letter::size_bytes(&record);
-                    letters.push(Outgoing { offset: found.offset, target, record: letter.revived(&record) });
-                }
-                Err(cause) => {
-                    self.report.unsendable += 1;
-                    remark(format!("the dead letter at offset {} of {partition} is skipped: {cause}", found.offset));
-                }
-            }
         }
         Ok(letters)
+    }
+
+    fn revives(&self) -> bool {
+        self.is_weir && matches!(self.owner, Owner::Queue(_))
+    }
+
+    /// The way of each letter, or the reason why it has none.
+    async fn ways(&mut self, letters: &[Record]) -> Result<Vec<Result<Way, String>>, LetterError> {
+        let mut ways = Vec::from_iter(letters.iter().map(|_| None));
+        let mut origins = Vec::new();
+        for (index, found) in letters.iter().enumerate() {
+            let Some(letter) = Letter::of(found) else { continue };
+            origins.extend(letter.origin().map(|Origin { partition, offset }| (partition, offset, index, letter)));
+        }
+        // The originals of each partition are read in one pass.
+        origins.sort_unstable_by(|one, other| (&one.0, one.1).cmp(&(&other.0, other.1)));
+        for (partition, offset, index, letter) in origins {
+            ways[index] = Some(self.way(&letter, &letters[index], Origin { partition, offset }, self.revives()).await?);
+        }
+        Ok(ways.into_iter().map(|way| way.unwrap_or_else(|| Err("its headers name no record".to_owned()))).collect())
+    }
+
+    async fn way(
+        &mut self,
+        letter: &Letter<'_>,
+        found: &Record,
+        Origin { partition: target, offset }: Origin,
+        may_revive: bool,
+    ) -> Result<Result<Way, String>, LetterError> {
+        let Some(kept) = self.sources.get(&target) else {
+            let Owner::Queue(_) = self.owner else { return Ok(Err(format!("there is no partition {target}"))) };
+            check_visible(self.admin, &target.topic).await?;
+            return Ok(Err(format!("the queue does not read {target}")));
+        };
+        let mut there = None;
+        if may_revive || !letter.has_copy() {
+            let wanted = offset.max(kept.start)..offset.saturating_add(1).min(kept.end);
+            there = self.originals.first_in(&target, wanted).await?;
+        }
+        let record = match there.as_ref().filter(|record| letter.stands_for(record)) {
+            Some(original) if may_revive => {
+                let key = original.key.as_deref().map(key_hash);
+                let revived = RevivedLetter { offset: found.offset, written_ms: found.timestamp, record: offset, key };
+                return Ok(Ok(Way::Revive(target, revived)));
+            }
+            Some(original) => original,
+            None if letter.has_copy() => found,
+            None if there.is_some() => {
+                return Ok(Err(format!("it has no copy, and {target} has another record at offset {offset} now")));
+            }
+            None => return Ok(Err(format!("it has no copy, and {target} no longer has offset {offset}"))),
+        };
+        Ok(Ok(Way::Append(Outgoing { offset: found.offset, target, record: letter.revived(record) })))
     }
 
     /// The standing of a letter's key; `None` if the letter repeats an earlier one.
     async fn screen(
         &mut self,
         partition: &TopicPartition,
-        letter: &Letter<'_>,
         found: &Record,
         end: i64,
     ) -> Result<Option<Standing>, LetterError> {
         let Some(screen) = &mut self.screen else { return Ok(Some(Standing::Current)) };
-        // Any producer can write the header, and its text is shown.
-        let is_name = |name: &&str| name.len() < 256 && name.bytes().all(|byte| byte.is_ascii_graphic());
-        if let Some(name) = letter.delivery().filter(is_name) {
-            self.report.delivery = Some(name.to_owned());
-        }
-        let left_out = &self.left_out;
-        if screen.is_repeated(partition, found, &|record| left_out(record).is_some()).await? {
+        if !screen.remember(found) {
             return Ok(None);
         }
-        if !self.checks_keys {
+        if self.options.includes_superseded {
             return Ok(Some(Standing::Current));
         }
-        self.report.is_unchecked |= screen.is_compacted.is_none() && letter.delivery().is_none() && found.key.is_some();
+        self.report.is_unchecked |= screen.is_compacted.is_none() && found.key.is_some();
         screen.standing(partition, found, end).await.map(Some)
-    }
-
-    /// The record that a letter stands for, and its partition; or the reason why it has none.
-    async fn record_of(
-        &mut self,
-        letter: &Letter<'_>,
-        found: &Record,
-    ) -> Result<Result<(TopicPartition, Record), String>, LetterError> {
-        let Some(Origin { partition: source, offset }) = letter.origin() else {
-            return Ok(Err("its headers name no record".to_owned()));
-        };
-        Ok(match (self.sources.get(&source), self.owner) {
-            (None, Owner::Queue(_)) => {
-                check_visible(self.admin, &source.topic).await?;
-                Err(format!("the queue does not read {source}"))
-            }
-            (None, Owner::Topic(_)) => Err(format!("there is no partition {source}")),
-            (Some(_), _) if letter.has_copy() => Ok((source, found.clone())),
-            (Some(kept), _) => {
-                let wanted = offset.max(kept.start)..offset.saturating_add(1).min(kept.end);
-                match self.originals.first_in(&source, wanted).await? {
-                    Some(record) if letter.stands_for(&record) => Ok((source, record)),
-                    Some(_) => Err(format!("it has no copy, and {source} has another record at offset {offset} now")),
-                    None => Err(format!("it has no copy, and {source} no longer has offset {offset}")),
-                }
-            }
-        })
     }
 }
 

@@ -21,8 +21,6 @@ use crate::topics::lookup::partitions_of;
 
 /// Most records that are remembered. The memory of them then starts again.
 const MAX_REMEMBERED: usize = 200_000;
-/// The offsets before the bookmark in which a delivery's letter may have had an earlier copy.
-const LOOK_BACK: i64 = 10_000;
 const MAX_KEY_BYTES: usize = 4 << 20;
 /// The memory of a watched key beside its bytes.
 const KEY_OVERHEAD_BYTES: usize = 128;
@@ -45,7 +43,6 @@ pub(super) struct Screen<'a> {
     /// The partition and offset of each record, and a hash of its content: a topic that is created again repeats offsets.
     seen: HashSet<(i32, i64, u64)>,
     hasher: RandomState,
-    looked_back_in: Option<TopicPartition>,
     checked: Option<Checked>,
 }
 
@@ -65,31 +62,8 @@ impl<'a> Screen<'a> {
             records: Reader::new(admin, Isolation::ReadCommitted, max_bytes),
             seen: HashSet::new(),
             hasher: RandomState::new(),
-            looked_back_in: None,
             checked: None,
         })
-    }
-
-    /// Whether an earlier letter stands for the same record as `found`, which is in `partition`. One that `is_left_out`
-    /// does not count.
-    pub(super) async fn is_repeated(
-        &mut self,
-        partition: &TopicPartition,
-        found: &Record,
-        is_left_out: &(dyn Fn(&Record) -> bool + Send + Sync),
-    ) -> Result<bool, LetterError> {
-        let is_of_delivery = |record: &Record| Letter::of(record).is_some_and(|letter| letter.delivery().is_some());
-        if is_of_delivery(found) && self.looked_back_in.as_ref() != Some(partition) {
-            self.looked_back_in = Some(partition.clone());
-            let mut offsets = (found.offset - LOOK_BACK).max(0)..found.offset;
-            while let Some(earlier) = self.letters.first_in(partition, offsets.clone()).await? {
-                offsets.start = earlier.offset + 1;
-                if is_of_delivery(&earlier) && !is_left_out(&earlier) {
-                    self.remember(&earlier);
-                }
-            }
-        }
-        Ok(!self.remember(found))
     }
 
     /// Judges the letter `found`. The letters up to `end` in its `partition` will follow.
@@ -145,8 +119,8 @@ impl<'a> Screen<'a> {
         self.origin(found).filter(|_| is_state && found.key.is_some())
     }
 
-    /// Returns whether the record of the letter `found` is new.
-    fn remember(&mut self, found: &Record) -> bool {
+    /// Returns whether no earlier letter has stood for the record of the letter `found`.
+    pub(super) fn remember(&mut self, found: &Record) -> bool {
         let Some(Origin { partition, offset }) = self.origin(found) else { return true };
         if self.seen.len() == MAX_REMEMBERED {
             self.seen.clear();

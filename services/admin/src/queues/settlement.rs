@@ -19,18 +19,9 @@ pub(super) async fn settle(
     partition: &TopicPartition,
     settlement: &Settlement,
 ) -> Result<Option<Settled>, ClientError> {
-    at_leader(client, partition, |leader| ask(client, leader, group, partition, settlement)).await
-}
-
-/// Makes a request at a partition's leader, and repeats it after a retriable error.
-pub(super) async fn at_leader<T, F: Future<Output = Result<T, ClientError>>>(
-    client: &Client,
-    partition: &TopicPartition,
-    request: impl Fn(BrokerId) -> F,
-) -> Result<T, ClientError> {
     let attempt = |_| async {
         let (leader, _) = client.leader(partition).await?;
-        request(leader).await.inspect_err(|_| client.invalidate(&partition.topic))
+        ask(client, leader, group, partition, settlement).await.inspect_err(|_| client.invalidate(&partition.topic))
     };
     client.retry(attempt).await
 }

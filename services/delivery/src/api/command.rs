@@ -41,11 +41,6 @@ pub(crate) enum Command {
         topic: String,
         letters: Vec<SeenLetter>,
     },
-    /// Asks for the ids of the letters in `topic` that were retried alone or discarded.
-    MarkedLetters {
-        name: String,
-        topic: String,
-    },
     Erase {
         name: String,
         keys: Vec<String>,

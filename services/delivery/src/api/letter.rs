@@ -1,9 +1,9 @@
 //! Single dead letters of any writer, for `weir dead-letter` and the console.
 //!
 //! A delivery keeps the state of its letters itself, and sends a retry to its target alone. All other letters have a bookmark,
-//! and go back to their topic ([`weir_admin::queues::redrive::single`]).
+//! and go back to their queue or topic ([`weir_admin::queues::redrive::single`]).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -11,19 +11,17 @@ use tokio::time::{sleep, timeout};
 use weir_admin::queues::bookmark::Bookmark;
 use weir_admin::queues::dead_letters::Owner;
 use weir_admin::queues::letter::Letter;
-use weir_admin::queues::redrive::single::{LetterState, Place, Retry, Single, SingleError};
-use weir_admin::queues::redrive::{LeftOut, Redrive};
+use weir_admin::queues::redrive::single::{LetterState, Place, PlannedRetry, Retry, Single, SingleError};
 use weir_admin::text::base64;
 use weir_client::{Admin, Client};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 use weir_protocol::records::Record;
 
 use super::calls::call;
 use super::{ApiError, Command, RedriveAnswer, RedriveState, RedriveStatus, describe, list_unless_kafka};
 
-/// The last header of a delivery's letter: `1.ROUND.REDRIVE.MAC`.
-pub(crate) const SIGNATURE: &str = "__dlq.errors.delivery.signature";
 /// The largest corrected value for a delivery. It must fit a command.
 const MAX_CORRECTION_BYTES: usize = 512 << 10;
 /// Most deliveries, and most bookmarks, that one call asks.
@@ -46,52 +44,12 @@ pub(crate) struct LetterId {
 impl LetterId {
     /// The id that a letter's headers claim. Only the delivery can verify it.
     fn claimed_by(record: &Record) -> Option<Self> {
-        let origin = Letter::of(record)?.origin()?;
-        let (_, signature) = record.headers.last().filter(|(name, _)| name == SIGNATURE)?;
-        let mut numbers = str::from_utf8(signature.as_ref()?).ok()?.split('.').skip(1);
+        let letter = Letter::of(record)?;
+        let origin = letter.origin()?;
+        let mut numbers = letter.signature()?.split('.').skip(1);
         let round = numbers.next()?.parse().ok()?;
         let redrive = numbers.next()?.parse().ok()?;
         Some(Self { partition: origin.partition.partition.get(), offset: origin.offset, round, redrive })
-    }
-}
-
-/// The letters of a delivery that no redrive to their topic may send.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct MarkedLetters {
-    pub(crate) letters: BTreeSet<LetterId>,
-    pub(crate) forgotten: ForgottenMarks,
-}
-
-impl MarkedLetters {
-    pub(crate) fn leaves_out(&self, letter: LetterId) -> Option<LeftOut> {
-        let marked = self.letters.contains(&letter).then_some(LeftOut::Marked);
-        marked.or(self.forgotten.may_have(letter).then_some(LeftOut::Forgotten))
-    }
-}
-
-/// Bounds on the letters whose marks have made room for others. A full redrive has passed all letters within them.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct ForgottenMarks {
-    /// For first failures: the last round and offset in each partition.
-    last_records: BTreeMap<i32, (u32, i64)>,
-    /// For failures in redrives: the last of those, or 0.
-    last_redrive: u32,
-}
-
-impl ForgottenMarks {
-    pub(crate) fn add(&mut self, letter: LetterId) {
-        self.last_redrive = self.last_redrive.max(letter.redrive);
-        if letter.redrive == 0 {
-            let last = self.last_records.entry(letter.partition).or_default();
-            *last = (letter.round, letter.offset).max(*last);
-        }
-    }
-
-    fn may_have(&self, letter: LetterId) -> bool {
-        match letter.redrive {
-            0 => self.last_records.get(&letter.partition).is_some_and(|last| (letter.round, letter.offset) <= *last),
-            redrive => redrive <= self.last_redrive,
-        }
     }
 }
 
@@ -196,20 +154,10 @@ pub async fn standing<'a>(admin: &Admin, letter: &'a Single<'_>) -> Result<Stand
     standings(admin, letter.topic, &records).await.pop().flatten().ok_or(SingleError::NoLetter)
 }
 
-/// Makes a redrive from `topic` to the source topic leave out the letters that their deliveries have marked.
-pub async fn leave_out_marked(client: &Client, topic: &str, redrive: &mut Redrive<'_>) -> Result<(), ApiError> {
-    let mut marked = BTreeMap::new();
-    for delivery in list_unless_kafka(client).await? {
-        if delivery.dead_letter_topic == topic && delivery.topics.is_none() {
-            let command = Command::MarkedLetters { name: delivery.name.clone(), topic: topic.to_owned() };
-            let letters: MarkedLetters = call(client, command).await?;
-            marked.insert(delivery.name, letters);
-        }
-    }
-    redrive.leave_out(move |record| {
-        marked.get(Letter::of(record)?.delivery()?)?.leaves_out(LetterId::claimed_by(record)?)
-    });
-    Ok(())
+/// The deliveries whose dead-letter topic is `topic`, each with the time of its creation.
+pub async fn writers_of(client: &Client, topic: &str) -> Result<BTreeMap<String, i64>, ApiError> {
+    let all = list_unless_kafka(client).await?.into_iter();
+    Ok(all.filter(|it| it.dead_letter_topic == topic).map(|it| (it.name, it.created_ms)).into_map())
 }
 
 /// Why a letter is not retried or discarded.
@@ -229,8 +177,10 @@ pub enum KeeperError {
 /// The outcome of a retry.
 #[derive(Debug)]
 pub enum Retried {
-    /// The record is in this partition again.
-    Written(TopicPartition),
+    /// Its queue has the original in this partition again.
+    Revived(TopicPartition),
+    /// This partition has a new record.
+    Appended(TopicPartition),
     /// The delivery has taken the letter in a redrive of its own.
     Ordered {
         /// That redrive at the end of the wait.
@@ -251,6 +201,14 @@ pub struct NewLetter {
     pub cause: String,
 }
 
+impl Retried {
+    /// Carries out the retry of a letter that has a bookmark.
+    pub async fn by(planned: PlannedRetry<'_>) -> Result<Self, SingleError> {
+        let retried = if planned.appends() { Self::Appended } else { Self::Revived }(planned.target.clone());
+        planned.send().await.map(|()| retried)
+    }
+}
+
 impl Keeper<'_> {
     /// Retries a letter, and marks it. For a delivery, it waits for the outcome for `wait` at most.
     pub async fn retry(
@@ -261,7 +219,7 @@ impl Keeper<'_> {
         wait: Duration,
     ) -> Result<Retried, KeeperError> {
         let name = match self {
-            Self::Bookmark(owner) => return Ok(Retried::Written(letter.retry(admin, owner, retry).await?)),
+            Self::Bookmark(owner) => return Ok(Retried::by(letter.plan_retry(admin, owner, retry).await?).await?),
             Self::Delivery(name) => name,
         };
         let correction = retry.correction.as_ref();
@@ -292,8 +250,8 @@ impl Keeper<'_> {
             Self::Bookmark(owner) => letter.discard(admin, owner).await?,
             Self::Delivery(name) => {
                 order(admin.client(), name, letter, None).await?;
-                // Unlike the delivery's mark, the bookmark outlives the delivery, and reaches a standby. The user may lack
-                // the right to it, and the letter is discarded either way.
+                // Once the delivery is deleted, and on a standby, `weir topic redrive` takes its letters. The user may lack
+                // the right to that bookmark, and the letter is discarded either way.
                 if let Some(owner) = Letter::of(&letter.record).as_ref().and_then(Owner::of) {
                     let _ = letter.discard(admin, owner).await;
                 }

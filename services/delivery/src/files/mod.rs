@@ -36,7 +36,9 @@ mod values;
 mod writer;
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use tokio::time::timeout;
 use weir_bucket::FILES_FOLDER;
 
 use self::stage::Stage;
@@ -44,9 +46,14 @@ pub(crate) use self::stage::has_unpublished;
 use self::writer::Writer;
 use crate::Folder;
 use crate::halt::Halt;
-use crate::job::{Definition, Job, Node};
+use crate::job::{Definition, Job, Node, Progress};
 use crate::place::{self, Access};
+use crate::position::Positions;
 use crate::settings::{FilesSettings, Settings, Target};
+use crate::state::Transaction;
+
+/// A folder that takes longer to list is not empty.
+const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) async fn run(job: &Arc<Job>) -> Result<(), Halt> {
     let stage = Stage::new(&job.node, &job.definition, open(&job.node, &job.definition, &job.settings)?)?;
@@ -67,6 +74,36 @@ pub(crate) async fn forget(node: &Node, definition: &Definition, settings: &Sett
     });
     depose.await?;
     stage.tidy().await
+}
+
+/// Keeps the positions of a delivery that is being deleted, for the next one that writes its topic to this place.
+pub(crate) fn retire(transaction: &mut Transaction<'_>, definition: &Definition, place: &str) -> Result<(), Halt> {
+    let mut positions = definition.start_after(&Progress::read(transaction, definition)?.positions);
+    transaction.put(retired_key(definition, place), &positions.split_off(&0));
+    Ok(())
+}
+
+/// Lets a new delivery begin after the records that a deleted one has written, unless the files are gone. Returns a remark.
+pub(crate) async fn continue_earlier(
+    node: &Node,
+    new: &mut Definition,
+    settings: &Settings,
+) -> Result<Option<String>, Halt> {
+    let Target::Files(_) = settings.target else { return Ok(None) };
+    let folder = open(node, new, settings)?;
+    let Some(written) = node.state.get::<Positions>(&retired_key(new, folder.url()))? else { return Ok(None) };
+    let start = new.start_after(&written);
+    if start == new.start || matches!(timeout(LIST_TIMEOUT, folder.list("")).await, Ok(Ok(files)) if files.is_empty()) {
+        return Ok(None);
+    }
+    new.start = start;
+    Ok(Some(
+        "It continues the files of a deleted delivery. To write all records again, choose another --to.".to_owned(),
+    ))
+}
+
+fn retired_key(definition: &Definition, place: &str) -> String {
+    format!("retired-files/{}/{place}", definition.topic_id)
 }
 
 /// The URL of the files.

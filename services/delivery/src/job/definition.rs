@@ -12,7 +12,7 @@ use weir_protocol::ordered::Ordered;
 use crate::api::Obstacle;
 use crate::halt::Halt;
 use crate::position::{Position, Positions};
-use crate::settings::{ANY_SUBJECT, Kind, Options, Settings};
+use crate::settings::{ANY_SUBJECT, HASH_KEY, Kind, Options, Settings};
 use crate::state::{State, Transaction};
 
 /// The prefix of the keys of all definitions.
@@ -22,6 +22,9 @@ const OWN_SUBJECTS_KEY: &str = "own-subjects";
 /// A sealed option without a value, in a delivery whose masks and filters have always looked inside Kafka Connect's wrapper.
 /// A definition that is stored without it may have delivered such fields unmasked.
 const RULES_MARK: &str = "masks-and-filters-2";
+/// A sealed option whose value is in the clear: the key of the hashes, unless the user has given one. A node that does not know
+/// it cannot open it, and so delivers nothing. A definition that is stored without it hashes without a key.
+const GENERATED_HASH_KEY: &str = "generated-hash-key";
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Definition {
@@ -55,6 +58,9 @@ pub(crate) struct Definition {
     pub(crate) stop: Option<Obstacle>,
     /// The number of the cluster's restores that a user has accepted.
     pub(crate) restores: u64,
+    /// The paths of the masks that no record or schema could confirm yet. The first records must match them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) unchecked_masks: BTreeSet<String>,
 }
 
 impl Definition {
@@ -79,6 +85,7 @@ impl Definition {
             is_paused: false,
             stop: None,
             restores: 0,
+            unchecked_masks: BTreeSet::new(),
         }
     }
 
@@ -190,8 +197,26 @@ impl Definition {
         if ["omit", "hash", "filter"].into_iter().any(is_marked) {
             sealed.0.insert(RULES_MARK.to_owned(), Vec::new());
         }
+        sealed.0.extend(self.sealed.0.remove_entry(GENERATED_HASH_KEY).filter(|_| options.lacks_hash_key()));
         (self.options, self.sealed) = (options.shown(), sealed);
         Ok(())
+    }
+
+    pub(crate) fn generated_hash_key(&self) -> Option<&str> {
+        self.sealed.get(GENERATED_HASH_KEY)
+    }
+
+    pub(crate) fn set_generated_hash_key(&mut self, key: &str) {
+        self.sealed.0.insert(GENERATED_HASH_KEY.to_owned(), vec![key.to_owned()]);
+    }
+
+    /// The settings that it has with these `options`.
+    pub(crate) fn settings_with(&self, options: &Options) -> Result<Settings, String> {
+        let mut options = options.clone();
+        if let Some(key) = self.generated_hash_key().filter(|_| options.lacks_hash_key()) {
+            options.0.insert(HASH_KEY.to_owned(), vec![key.to_owned()]);
+        }
+        Settings::parse(&self.name, &self.topic, &options)
     }
 
     /// Whether it has the [`RULES_MARK`].
@@ -202,7 +227,9 @@ impl Definition {
     /// The options with their secrets in the clear.
     pub(crate) fn open(&self, host: &dyn DeliveryHost) -> Result<Options, Halt> {
         let mut options = self.options.clone();
-        for (option, values) in self.sealed.0.iter().filter(|(option, _)| *option != RULES_MARK) {
+        for (option, values) in
+            self.sealed.0.iter().filter(|(option, _)| ![RULES_MARK, GENERATED_HASH_KEY].contains(&option.as_str()))
+        {
             let open = |sealed: &String| {
                 String::from_utf8(host.open(sealed, &self.label(option))?).map_err(|_| "it is no text".to_owned())
             };
@@ -216,7 +243,7 @@ impl Definition {
     }
 
     pub(crate) fn settings(&self, host: &dyn DeliveryHost) -> Result<Settings, Halt> {
-        Settings::parse(&self.name, &self.topic, &self.open(host)?).map_err(|cause| {
+        self.settings_with(&self.open(host)?).map_err(|cause| {
             let next = "upgrade this node, or change them with `weir delivery alter`";
             Halt::wait(format_args!("this node rejects the options ({cause})"), next)
         })

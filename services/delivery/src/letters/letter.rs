@@ -1,18 +1,15 @@
 //! One record that is set aside, with the headers of KIP-1191. Pure.
 
-use bytes::Bytes;
-use weir_admin::queues::letter::DELIVERY;
+use weir_admin::queues::letter::{DELIVERY, detached};
 use weir_client::NewRecord;
 use weir_protocol::records::{Header, Record};
-use weir_protocol::share::dead_letter::{DELIVERY_COUNT, MESSAGE, OFFSET, OMITTED, PARTITION, TOPIC};
+use weir_protocol::share::dead_letter::{DELIVERY_COUNT, MESSAGE, OFFSET, OMITTED, PARTITION, TIMESTAMP, TOPIC};
 
 use crate::position::partition_of;
 
-/// The header with the record's time. The letter gets a new one, so that Kafka's retention does not delete it at once.
-const TIMESTAMP: &str = "__dlq.errors.timestamp";
 const MAX_CAUSE_BYTES: usize = 1000;
 
-/// A record as it was written, unmasked, and the reason why it is not delivered.
+/// A record as it was written, and the reason why it is not delivered.
 #[derive(Clone, Debug)]
 pub(crate) struct Letter {
     /// The input that has given the record.
@@ -101,13 +98,6 @@ pub(crate) fn restore(letter: &Record) -> Option<Restored> {
 
 fn header(name: &'static str, value: impl ToString) -> Header {
     (name.into(), Some(value.to_string().into()))
-}
-
-/// A copy that does not keep the memory of a whole batch alive.
-pub(crate) fn detached(record: &Record) -> Record {
-    let copy = |bytes: &Bytes| Bytes::copy_from_slice(bytes);
-    let headers = record.headers.iter().map(|(name, value)| (copy(name), value.as_ref().map(copy))).collect();
-    Record { key: record.key.as_ref().map(copy), value: record.value.as_ref().map(copy), headers, ..*record }
 }
 
 #[cfg(test)]

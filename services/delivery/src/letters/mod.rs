@@ -6,7 +6,7 @@
 //!
 //! | file | owns |
 //! |---|---|
-//! | `letter`, `signer` | the form of a letter; its signature |
+//! | `letter`, `signer` | the form of a letter; its signature and encryption |
 //! | `correction` | a letter's copy with another value |
 //! | `journal` | the places of uncommitted letters |
 //! | `promises` | for files and topics, the letters that bind before they are written, and those that are void |
@@ -26,6 +26,7 @@ use serde::de::IgnoredAny;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 use uuid::Uuid;
+pub(crate) use weir_admin::queues::letter::detached;
 use weir_client::{Admin, ClientError, Isolation, NewRecord, NewTopic, OffsetSpec, Producer, ProducerConfig};
 use weir_protocol::backoff::Backoff;
 use weir_protocol::compression::Codec;
@@ -35,8 +36,8 @@ use weir_protocol::ids::{PartitionIndex, TopicId, TopicPartition};
 pub(crate) use self::correction::write_corrected;
 pub(crate) use self::journal::Journal;
 use self::journal::{Write, round_of};
-pub(crate) use self::letter::{Letter, Restored, detached, restore};
-pub(crate) use self::signer::Signer;
+pub(crate) use self::letter::{Letter, Restored, restore};
+pub(crate) use self::signer::{Signer, random};
 use crate::halt::Halt;
 use crate::job::{Definition, Fate, Job, Progress};
 use crate::memory::MAX_RECORD_BYTES;

@@ -41,7 +41,6 @@ pub(super) fn admit(caller: &dyn Caller, version: i16, body: &[u8]) -> Result<Co
         Command::List
             | Command::Describe { .. }
             | Command::LetterStates { .. }
-            | Command::MarkedLetters { .. }
             | Command::TableNames
             | Command::Tables { .. }
             | Command::Table { .. }
@@ -75,7 +74,6 @@ pub(super) fn without_state(command: &Command) -> Option<Result<Vec<()>, Refused
         | Command::Redrive { name, .. }
         | Command::SettleLetter(LetterOrder { name, .. })
         | Command::LetterStates { name, .. }
-        | Command::MarkedLetters { name, .. }
         | Command::Erase { name, .. }
         | Command::Describe { name } => Some(Err(unknown(name, &[]))),
     }
@@ -127,7 +125,6 @@ impl Session {
             Command::LetterStates { name, topic, letters } => {
                 encode(Box::pin(self.letter_states(&name, &topic, &letters)).await)
             }
-            Command::MarkedLetters { name, topic } => encode(self.marked_letters(&name, &topic).await),
             Command::Erase { name, keys } => encode(self.erase(&name, &keys).await),
             Command::List => encode(self.list().await),
             Command::Describe { name } => encode(self.describe(&name).await),

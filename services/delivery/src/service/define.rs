@@ -7,6 +7,7 @@ use std::time::Duration;
 use uuid::Uuid;
 use weir_admin::failure::reason;
 use weir_admin::log_position::{LogPosition, resolve};
+use weir_admin::text::base64;
 use weir_client::host::Resource;
 use weir_client::{Client, ClientConfig, Isolation};
 use weir_private::Refused;
@@ -20,12 +21,14 @@ use super::commands::{Session, failed, invalid, overtaken, refused, replace};
 use super::rules::MAX_PARTITIONS;
 use super::{restart, targets, topic};
 use crate::api::{Alter, Changed, Create};
+use crate::files;
 use crate::job::{DEFINITIONS, Definition, KeyForms, Progress};
-use crate::letters::Journal;
+use crate::letters::{Journal, random};
 use crate::position::Position;
 use crate::settings::{Kind, Options, Settings, Start};
 use crate::state::Transaction;
 
+const CLUSTER_HASH_KEY: &str = "hash-key";
 /// The most times that a creation begins again because another one has come between.
 pub(super) const MAX_RACES: usize = 20;
 /// Looks for the topic within about a second. One that was just created may not have reached this node.
@@ -52,7 +55,7 @@ impl Session {
         let named = |name: &str| known.iter().map(|(_, it)| it).find(|it| it.name == name);
         let gets_suffix = create.topic.is_none() && named(&create.name).is_some_and(|it| it.options.kind() != Ok(kind));
         let name = if gets_suffix { format!("{}-{}", create.name, kind.name()) } else { create.name.clone() };
-        let settings = Settings::parse(&name, topic, options).map_err(invalid)?;
+        Settings::parse(&name, topic, options).map_err(invalid)?;
         self.need(Operation::Read, topic)?;
         if let Some(old) = named(&name) {
             if old.topic == *topic && old.open(host).as_ref() == Ok(options) {
@@ -65,10 +68,12 @@ impl Session {
             ));
         }
         let mut new = Definition::new(name, topic.clone(), host.owner(&*self.caller), now_ms());
+        let settings = self.keyed_settings(&mut new, options).await?;
         self.fix_start(&mut new, settings.from).await?;
         self.complete(&mut new, options, &settings).await?;
+        let files_note = files::continue_earlier(&self.node, &mut new, &settings).await?;
         let on_existing = targets::notes_on_existing(&self.node, &new, &settings).await;
-        let mask_notes = self.check_masks(None, &new, &settings, slice::from_ref(topic)).await?;
+        let mask_notes = self.check_masks(None, &mut new, &settings, slice::from_ref(topic)).await?;
         let column_note = self.check_columns(topic, &settings).await?;
         host.create_state_topic().await.map_err(failed)?;
         let line = format!("created delivery {} of topic {topic} with {options:?}", new.name);
@@ -76,6 +81,7 @@ impl Session {
         self.change(&line, &|transaction| insert(transaction, &new, &checked)).await?;
         let mut changed = self.settle(&new, true).await;
         changed.notes.extend(on_existing);
+        changed.notes.extend(files_note);
         changed.notes.extend(column_note);
         changed.notes.extend(targets::notes(&new, &settings));
         changed.notes.extend(mask_notes);
@@ -86,14 +92,14 @@ impl Session {
         let (host, old) = (&*self.node.host, self.find(name).await?);
         self.need(Operation::Read, &old.topic)?;
         let (mut new, options) = self.altered(&old, set, unset)?;
-        let settings = Settings::parse(name, &old.topic, &options).map_err(invalid)?;
+        let settings = self.keyed_settings(&mut new, &options).await?;
         if set.has("from") {
             new.round += 1;
             new.date_round(now_ms());
             self.fix_start(&mut new, settings.from).await?;
         }
         self.complete(&mut new, &options, &settings).await?;
-        let mask_notes = self.check_masks(Some(&old), &new, &settings, slice::from_ref(&old.topic)).await?;
+        let mask_notes = self.check_masks(Some(&old), &mut new, &settings, slice::from_ref(&old.topic)).await?;
         let is_restored = old.topic_id != new.topic_id && host.is_restored_from(new.topic_id, old.topic_id);
         if old.topic_id != new.topic_id {
             new.former_topic_id = is_restored.then_some(old.topic_id);
@@ -149,6 +155,29 @@ impl Session {
             new.open(host)
         })?;
         Ok((new, before.altered(set, unset).map_err(invalid)?))
+    }
+
+    /// The settings that `definition` gets by `options`. New hashes without a key of the user get the cluster's, so that a value has
+    /// the same hash in all targets.
+    pub(super) async fn keyed_settings(
+        &self,
+        definition: &mut Definition,
+        options: &Options,
+    ) -> Result<Settings, Refused> {
+        let settings = definition.settings_with(options).map_err(invalid)?;
+        if !options.lacks_hash_key() || definition.options.lacks_hash_key() {
+            return Ok(settings);
+        }
+        self.node.host.create_state_topic().await.map_err(failed)?;
+        let key = self.node.state.update(|transaction| {
+            Ok(transaction.get::<String>(CLUSTER_HASH_KEY)?.unwrap_or_else(|| {
+                let key = base64::encode(&random::<32>());
+                transaction.put(CLUSTER_HASH_KEY, &key);
+                key
+            }))
+        });
+        definition.set_generated_hash_key(&key.await?);
+        definition.settings_with(options).map_err(invalid)
     }
 
     pub(super) fn patient_client(&self) -> Client {

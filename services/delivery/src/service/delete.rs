@@ -8,7 +8,7 @@ use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 
 use super::commands::{Session, invalid, overtaken, refused};
-use super::{identity, standby, survey, topic};
+use super::{identity, standby, survey, targets, topic};
 use crate::api::Changed;
 use crate::job::{Definition, Erasure};
 use crate::settings::Kind;
@@ -40,6 +40,7 @@ impl Session {
     pub(super) async fn remove(&self, definition: &Definition) -> Result<Vec<String>, Refused> {
         self.need(Operation::Read, &definition.topic)?;
         let mut notes = Vec::new();
+        let mut place = None;
         // The staged files of a copy are the source's.
         if definition.options.kind() == Ok(Kind::Files) && !standby::is_copy(&self.node.state, definition)? {
             // Only the delivery's keys know the files that are committed and not yet in their place.
@@ -49,7 +50,8 @@ impl Session {
                 files::forget(&self.node, definition, &definition.settings(&*self.node.host)?).await
             };
             notes.extend(published.await.err().map(|halt| format!("Its last files may be missing: {}.", halt.cause)));
-            notes.push("Its files stay. A new delivery writes their records again, unless it has --from.".to_owned());
+            notes.push("Its files stay. A new delivery of the topic to the same place continues them.".to_owned());
+            place = targets::place(&self.node, definition);
         }
         if Erasure::load(&self.node.state, definition).is_ok_and(|it| it.as_ref().is_some_and(Erasure::is_running)) {
             notes.push(
@@ -62,6 +64,7 @@ impl Session {
             if transaction.get::<Definition>(&key)?.is_none_or(|stored| stored.id != definition.id) {
                 return Err(overtaken());
             }
+            place.iter().try_for_each(|place| files::retire(transaction, definition, place))?;
             definition.delete_keys(transaction)?;
             transaction.delete(&key);
             Ok(())

@@ -19,7 +19,7 @@ const MAX_DELAY: Duration = Duration::from_secs(600);
 const RECENT: Duration = Duration::from_secs(3600);
 /// Time after its last dead letter for which a delivery that rejects most records is a problem.
 const REJECTING: Duration = Duration::from_secs(24 * 3600);
-const RECORDS_WAIT: &str = "Its undelivered records wait for as long as the topic keeps them.";
+const RECORDS_WAIT: &str = "Its undelivered records wait, and so does retention, until a disk is nearly full.";
 
 pub(super) fn troubles(board: &Board, now_ms: i64) -> Vec<Trouble> {
     let mut troubles = board.shared_troubles.lock().clone();
@@ -44,7 +44,7 @@ pub(super) fn of_state(definition: &Definition, progress: &Progress, now_ms: i64
             "The target has a gap. Skipped offsets, including any skipped again after a table rollback: {}.",
             progress.counts.skipped
         ),
-        next: format!("raise the retention of the topic {topic}, or delivery.retention.hold.ms"),
+        next: format!("retention of {topic} waits for a delivery, but not on a disk that is nearly full, nor beyond delivery.retention.hold.ms"),
     });
     [stop, gap].into_iter().flatten()
 }
@@ -72,7 +72,7 @@ pub(super) fn of_letters(definition: &Definition, progress: &Progress, fates: &F
         severity,
         what: format!("delivery {name} {what}"),
         effect: format!(
-            "They wait for a redrive, and expire with the retention of {dead_letters}. Dead letters in all: {}.",
+            "They wait for a redrive in topic {dead_letters}. Dead letters in all: {}.",
             progress.counts.dead_letters
         ),
         next: format!("`weir dead-letter list --delivery {name}` shows their causes; fix those, and run {redrive}"),

@@ -12,11 +12,11 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::commands::{Session, invalid, overtaken, refused, replace};
 use super::{redrive, targets};
-use crate::api::letter::{LetterId, LetterOrder, MarkedLetters, RetryOrder, SeenLetter};
+use crate::api::letter::{LetterId, LetterOrder, RetryOrder, SeenLetter};
 use crate::api::{FoundLetters, RedriveAnswer, RedriveState};
 use crate::job::{Definition, Fates, Marks, Redrive, Selection, Stamp};
 use crate::letters::{Journal, Restored, Signer, write_corrected};
-use crate::settings::{Settings, Target};
+use crate::settings::Settings;
 use crate::source::{self, ErasedLetters};
 
 /// Most letters that one question for states reads. Further ones are judged by their time alone.
@@ -45,11 +45,6 @@ impl Session {
             states.push(is_own.then(|| marks.state_of(letter.id, &latest)));
         }
         Ok(states)
-    }
-
-    pub(super) async fn marked_letters(&self, name: &str, topic: &str) -> Result<MarkedLetters, Refused> {
-        let definition = self.with_letters_in(name, topic).await?;
-        Ok(Marks::load(&self.node.state, &definition)?.into_letters())
     }
 
     pub(super) async fn settle_letter(&self, order: &LetterOrder) -> Result<RedriveAnswer, Refused> {
@@ -85,14 +80,7 @@ impl Session {
             None => Redrive { marked: latest.marked + 1, ..latest.clone() },
             Some(_) => latest.retry(next, topic_id, fates.counts.failed),
         };
-        let is_table = matches!(settings.target, Target::Table(_));
-        if !marks.add(id, retry.is_none(), &new, is_table) {
-            return Err(invalid(if is_table && marks.is_full_of_discards() {
-                format!("too many letters were discarded: only `weir delivery redrive {name}` can take further ones")
-            } else {
-                format!("too many letters have marks: run `weir delivery redrive {name}` first")
-            }));
-        }
+        marks.add(id, retry.is_none());
         if let Some(retry) = retry {
             new.topic.clone_from(topic);
             new.ranges = [(place.partition, place.offset..place.offset + 1)].into();
@@ -174,7 +162,8 @@ impl Session {
             return Err(invalid("the letter has no copy of its record: retry it without a correction".to_owned()));
         }
         self.need(Operation::Write, &definition.dead_letters)?;
-        Correction { value: value.into(), stale_header: retry.stale_header.clone() }.apply(&mut letter.record);
+        Correction { value: value.into(), stale_header: retry.stale_header.clone() }
+            .apply(&mut letter.record.value, &mut letter.record.headers);
         let signer = Signer::load(&self.node.state, definition)?;
         Ok(Some(write_corrected(definition, &*self.caller, &signer, (stamp, &letter), partition).await?))
     }

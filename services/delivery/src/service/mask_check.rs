@@ -15,10 +15,10 @@ use super::{patterns, targets, topic};
 use crate::api::Create;
 use crate::halt::Halt;
 use crate::job::{Definition, SchemaError, Subjects};
-use crate::settings::{Options, Settings, Version};
-use crate::source::{Sample, Sampler};
+use crate::settings::{OPTIONAL_MASKS, Options, Settings, Version};
+use crate::source::{Sample, Sampler, unmatched_mask};
 
-/// Time for the sample and the schemas. A check that takes longer is left out, with a warning.
+/// Time for the sample and the schemas. A check that takes longer is left to the first records.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The same for all topics of a pattern.
 const PATTERN_TIMEOUT: Duration = Duration::from_secs(25);
@@ -39,14 +39,15 @@ impl Session {
         };
         let mut new = Definition::new(name.clone(), topic.clone(), host.owner(&*self.caller), now_ms());
         new.seal(host, options).map_err(invalid)?;
-        self.check_masks(None, &new, &settings, &topics).await
+        self.check_masks(None, &mut new, &settings, &topics).await
     }
 
-    /// `old` is the delivery before `alter`. A path must fit any one of the `topics`. Returns warnings.
+    /// `old` is the delivery before `alter`. A path must fit any one of the `topics`, or is noted in `new` as unchecked if
+    /// they have no records to tell. Returns warnings.
     pub(super) async fn check_masks(
         &self,
         old: Option<&Definition>,
-        new: &Definition,
+        new: &mut Definition,
         settings: &Settings,
         topics: &[String],
     ) -> Result<Vec<String>, Refused> {
@@ -62,6 +63,8 @@ impl Session {
         } else if old.is_some_and(|old| old.options.has("hash-key-file")) {
             notes.push("The former hash key was not compared. Any other key changes all hashes.".to_owned());
         }
+        let is_strict = !new.options.has(OPTIONAL_MASKS);
+        new.unchecked_masks.retain(|path| is_strict && new.options.masks().any(|(_, kept)| kept == path));
         let added = added_masks(old.map(|old| &old.options), &new.options);
         if added.is_empty() {
             return Ok(notes);
@@ -93,28 +96,30 @@ impl Session {
         let inspection = timeout(if topics.len() > 1 { PATTERN_TIMEOUT } else { TIMEOUT }, inspection).await;
         let inspection =
             inspection.map_or_else(|_| Err("it takes too long".to_owned()), |it| it.map_err(|halt| halt.cause));
-        let (sample, declared) = inspection.unwrap_or_else(|cause| {
-            notes
-                .push(format!("The masks were not checked against the topic ({cause}): see `weir delivery describe`."));
-            Default::default()
-        });
+        let (sample, declared) = match inspection {
+            Err(cause) if is_strict && new.options.is_pattern() => {
+                return Err(invalid(format!(
+                    "the masks cannot be checked ({cause}): try again, or add --{OPTIONAL_MASKS}"
+                )));
+            }
+            inspection => inspection.unwrap_or_default(),
+        };
         let mut unmatched = Vec::new();
         for (index, option, path) in added.into_iter().filter(|(index, ..)| !sample.matched.contains(index)) {
             let outcome = declared.iter().map(|fields| fields.check(index, option, path)).reduce(Result::or);
             outcome.unwrap_or_else(|| Declared::default().check(index, option, path)).map_err(invalid)?;
-            unmatched.push(format!("--{option} {}", path.escape_debug()));
+            if is_strict && !declared.iter().any(|fields| fields.has(index)) {
+                unmatched.push((option, path));
+            }
         }
         if let Some(cause) = &sample.failure {
             let Sample { failed, records, .. } = &sample;
             notes.push(format!("{failed} of the topic's newest {records} records would become dead letters: {cause}."));
         }
-        if sample.records > sample.failed && !unmatched.is_empty() {
-            notes.push(format!(
-                "No match among the topic's newest records ({} checked): {}. A field with another path is delivered unmasked.",
-                sample.records,
-                unmatched.join(", ")
-            ));
+        if let Some((option, path)) = unmatched.first().filter(|_| sample.records > sample.failed) {
+            return Err(invalid(unmatched_mask(option, path, "newest", sample.records).to_string()));
         }
+        new.unchecked_masks.extend(unmatched.into_iter().map(|(_, path)| path.to_owned()));
         notes.extend(old.map(|_| mask_rules::earlier_records(&settings.target).to_owned()));
         Ok(notes)
     }

@@ -38,9 +38,14 @@ impl Declared {
         }
     }
 
+    /// Whether a schema has the field of the path with this index.
+    pub(super) fn has(&self, index: usize) -> bool {
+        self.possible.contains(&index)
+    }
+
     /// Refuses a path that has matched no record of a sample, if it is spelled for another tool or no schema has it.
     pub(super) fn check(&self, index: usize, option: &str, path: &str) -> Result<(), String> {
-        if self.possible.contains(&index) {
+        if self.has(index) {
             return Ok(());
         }
         if path.contains(FOREIGN_SIGNS) || path.contains(char::is_whitespace) {
@@ -92,9 +97,7 @@ pub(super) fn check_change(old: Version<'_>, new: Version<'_>, has_decoded_keys:
     let mut notes = Vec::new();
     if old.options.has("hash") && new.options.has("hash") && old.settings.mask.hash(b"") != new.settings.mask.hash(b"")
     {
-        let guessable =
-            if new.options.has("hash-key-file") { "" } else { " Without a key, guesses can be tested against them." };
-        notes.push(format!("The hashes of new records differ from the earlier ones.{guessable}"));
+        notes.push("The hashes of new records differ from the earlier ones.".to_owned());
     }
     let has_other_format = old.settings.formats[Part::Key as usize] != new.settings.formats[Part::Key as usize];
     if new.settings.has_keys() && has_other_format {

@@ -102,12 +102,15 @@ impl Supervisor {
         for definition in definitions {
             let progress = Progress::load(&self.node.state, definition)?;
             let offsets = progress.positions.range(0..).map(|(&partition, position)| (partition, position.offset));
-            holds.push(Hold { topic: definition.topic_id, offsets: offsets.into_map() });
+            let delivery = definition.name.clone();
+            let topic = definition.topic_id;
+            holds.push(Hold { delivery, dead_letter_topic: None, topic, offsets: offsets.into_map() });
+            let fates = Fates::load(&self.node.state, definition)?;
+            let redrive = Redrive::load(&self.node.state, definition)?;
+            holds.extend(hold_on_letters(definition, &progress, &fates, &redrive));
             if topic::is_first_broker(&self.client, &*self.node.host) {
                 troubles.extend(health::of_state(definition, &progress, now_ms()));
                 troubles.extend(Misfits::load(&self.node.state, definition)?.trouble(&definition.name, now_ms()));
-                let fates = Fates::load(&self.node.state, definition)?;
-                let redrive = Redrive::load(&self.node.state, definition)?;
                 let lost = LostLetters::load(&self.node.state, definition)?.unreported(&redrive);
                 troubles.extend(health::of_lost_letters(definition, lost));
                 if !fates.are_settled(&redrive, definition, progress.counts) {
@@ -124,4 +127,18 @@ impl Supervisor {
         *self.board.shared_troubles.lock() = troubles;
         Ok(())
     }
+}
+
+/// Holds the dead letters that the running redrive or the next one reads.
+fn hold_on_letters(definition: &Definition, progress: &Progress, fates: &Fates, redrive: &Redrive) -> Option<Hold> {
+    let mut offsets = redrive.bookmark.clone();
+    if !fates.unfinished(redrive).is_empty() {
+        for (partition, range) in &redrive.ranges {
+            offsets.entry(*partition).and_modify(|offset| *offset = range.start.min(*offset));
+        }
+    } else if fates.awaiting(redrive, definition, progress.counts) == 0 {
+        return None;
+    }
+    let dead_letter_topic = Some(definition.dead_letters.clone());
+    Some(Hold { delivery: definition.name.clone(), dead_letter_topic, topic: redrive.topic_id, offsets })
 }

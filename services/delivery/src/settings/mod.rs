@@ -38,7 +38,7 @@ pub(crate) use keys::Version;
 pub use kind::Kind;
 pub use options::{MAX_VALUE_BYTES, Options};
 pub use records::Start;
-pub(crate) use records::{ANY_SUBJECT, is_internal};
+pub(crate) use records::{ANY_SUBJECT, HASH_KEY, OPTIONAL_MASKS, is_internal};
 pub use search::{DocumentId, SearchLogin, SearchSettings};
 pub use table::{CatalogLogin, CatalogSettings, Columns, NAMESPACE, OAuth, TableSettings};
 pub use template::{Field, Part, Template};

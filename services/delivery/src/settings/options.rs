@@ -62,6 +62,11 @@ impl Options {
         self.has("upsert")
     }
 
+    /// Returns whether there are hashes, and no key for them.
+    pub(crate) fn lacks_hash_key(&self) -> bool {
+        self.has("hash") && !self.has(HASH_KEY)
+    }
+
     /// Returns whether an option, or its default, can have an effect on the chosen target.
     pub fn admits(&self, flag: &Flag) -> bool {
         let is_excluded = self.is_mirror() && matches!(flag.name, "partition-by" | "keep-rows");

@@ -10,7 +10,8 @@ use super::{Flag, Kind, Section, Takes};
 use crate::filter::Filter;
 
 /// The one secret that is sent nowhere.
-pub(super) const HASH_KEY: &str = "hash-key-file";
+pub(crate) const HASH_KEY: &str = "hash-key-file";
+pub(crate) const OPTIONAL_MASKS: &str = "optional-masks";
 /// Longest name of a delivery. It leaves room for the names of its group and its dead-letter topic.
 pub(super) const MAX_NAME_BYTES: usize = 200;
 pub(super) const MAX_TOPIC_BYTES: usize = 249;
@@ -47,7 +48,18 @@ pub(super) const SECTION: Section = Section {
         // A hash is a string, and a column keeps its type.
         Flag::new("hash", Takes::Many("FIELD"), Kind::ALL, "Replace this field by its hash; may be repeated")
             .fixed_for(&[Kind::Table]),
-        Flag::new(HASH_KEY, Takes::Secret, Kind::ALL, "The key of the hashes, so that guesses cannot be tested"),
+        Flag::new(
+            HASH_KEY,
+            Takes::Secret,
+            Kind::ALL,
+            "The key of the hashes; by default one that the cluster generates",
+        ),
+        Flag::new(
+            OPTIONAL_MASKS,
+            Takes::Nothing,
+            Kind::ALL,
+            "Deliver although an --omit or a --hash matches no record",
+        ),
         Flag::new(
             "dead-letters",
             Takes::One("TOPIC"),
@@ -114,7 +126,7 @@ pub(super) fn target_topic(values: &Values<'_>, name: &str, topic: &str) -> Resu
     let obstacle = if target == topic {
         "the topic that the delivery reads"
     } else if target == dead_letters(values, name, topic)? {
-        "the topic of its dead letters, which are not masked"
+        "the topic of its dead letters"
     } else if is_internal(&target) {
         "the name of an internal topic"
     } else {

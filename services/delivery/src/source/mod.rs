@@ -57,7 +57,7 @@ use self::leaders::{Leaders, SILENCE, next_done};
 use self::piece::Piece;
 use self::replay::Replay;
 pub(crate) use self::replay::{ErasedLetters, add_rescan, count_letters, preview, read_letter};
-pub(crate) use self::sample::{Sample, Sampler, ends_with_letters};
+pub(crate) use self::sample::{Sample, Sampler, ends_with_letters, unmatched_mask};
 pub(crate) use self::scan::Log;
 use self::sieve::Sieve;
 use self::written::Written;

@@ -1,5 +1,6 @@
 //! A job's decoder, with all that earlier runs have settled: the subjects that it uses, and the forms of its keys.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -9,9 +10,13 @@ use weir_table::mask::Rule;
 
 use super::chunk::Chunk;
 use super::decoder::{Decoder, Framers};
+use super::sample::{Sample, unmatched_mask};
 use super::upgrade;
 use crate::halt::Halt;
 use crate::job::{Job, KeyForms};
+
+/// The key of the paths among the definition's unchecked masks that have matched since.
+const CHECKED_MASKS_KEY: &str = "checked-masks";
 
 pub(super) struct Reader {
     job: Arc<Job>,
@@ -44,6 +49,41 @@ impl Reader {
             forms: Mutex::new(forms.into()),
             forms_key,
         })
+    }
+
+    /// Stops the delivery if a mask that could not be checked before matches none of its first readable records.
+    pub(super) async fn check_masks(&self, entries: &[Entry]) -> Result<(), Halt> {
+        let Job { node, definition, settings, .. } = &*self.job;
+        if definition.unchecked_masks.is_empty() {
+            return Ok(());
+        }
+        let key = definition.key(CHECKED_MASKS_KEY);
+        let checked: BTreeSet<String> = node.state.get(&key)?.unwrap_or_default();
+        let unchecked = &definition.unchecked_masks - &checked;
+        if unchecked.is_empty() {
+            return Ok(());
+        }
+        let mut framers = self.framers(entries).await?;
+        let entries = entries.to_vec();
+        let mask = settings.mask.clone();
+        let sample = node.compute(move || Sample::of(entries, &mut framers, &mask)).await;
+        if sample.records == sample.failed {
+            return Ok(());
+        }
+        for (index, (option, path)) in definition.options.masks().enumerate() {
+            if unchecked.contains(path) && !sample.matched.contains(&index) {
+                return Err(unmatched_mask(option, path, "first", sample.records));
+            }
+        }
+        if self.job.is_preview {
+            return Ok(());
+        }
+        let update = node.state.update(|transaction| {
+            self.job.confirm(transaction)?;
+            transaction.put(&key, &definition.unchecked_masks);
+            Ok(())
+        });
+        update.await
     }
 
     pub(super) async fn framers(&self, entries: &[Entry]) -> Result<Framers, Halt> {

@@ -1,4 +1,4 @@
-//! Tries masks and declared columns on the newest records of a topic, for `create` and `alter`.
+//! Tries masks and declared columns on the newest records of a topic, for `create` and `alter`, or on its first ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,13 +10,13 @@ use weir_client::{Client, ClientError, Consumer, ConsumerConfig, Isolation, Offs
 use weir_protocol::ids::TopicPartition;
 use weir_table::change::Classifier;
 use weir_table::entry::{BadRecord, Entry, Part};
-use weir_table::mask::Matches;
+use weir_table::mask::{Mask, Matches};
 use weir_table::rows::Rows;
 
-use super::decoder::Decoder;
+use super::decoder::{Decoder, Framers};
 use crate::halt::Halt;
 use crate::job::Node;
-use crate::settings::{Settings, Target};
+use crate::settings::{OPTIONAL_MASKS, Settings, Target};
 
 const MAX_PARTITIONS: usize = 20;
 pub(super) const MAX_RECORDS: usize = 1000;
@@ -77,25 +77,40 @@ impl Sampler<'_> {
         let decoder = Decoder::new(self.topic, settings, self.takes_any_subject);
         let mut framers = decoder.framers(&*self.node.schemas, self.caller, &entries).await?;
         let mask = settings.mask.clone();
-        let trial = move || {
-            let mut sample = Sample { records: entries.len(), ..Sample::default() };
-            let matches = Arc::new(Matches::default());
-            for mut entry in entries {
-                entry.matches = Some(matches.clone());
-                // A part that cannot be masked matches nothing.
-                let outcome = framers.attach(&mut entry, &mask).and_then(|_| {
-                    let [key, value] = [Part::Key, Part::Value].map(|part| entry.bytes(part, &mask));
-                    key.and(value).and(entry.headers(&mask).map(drop))
-                });
-                if let Err(cause) = outcome {
-                    sample.failed += 1;
-                    sample.failure.get_or_insert(cause);
-                }
-            }
-            Sample { matched: matches.take_before(i64::MAX).into_keys().collect(), ..sample }
-        };
-        Ok(self.node.compute(trial).await)
+        Ok(self.node.compute(move || Sample::of(entries, &mut framers, &mask)).await)
     }
+}
+
+impl Sample {
+    pub(super) fn of(entries: Vec<Entry>, framers: &mut Framers, mask: &Mask) -> Self {
+        let mut sample = Self { records: entries.len(), ..Self::default() };
+        let matches = Arc::new(Matches::default());
+        for mut entry in entries {
+            entry.matches = Some(matches.clone());
+            // A part that cannot be masked matches nothing.
+            let outcome = framers.attach(&mut entry, mask).and_then(|_| {
+                let [key, value] = [Part::Key, Part::Value].map(|part| entry.bytes(part, mask));
+                key.and(value).and(entry.headers(mask).map(drop))
+            });
+            if let Err(cause) = outcome {
+                sample.failed += 1;
+                sample.failure.get_or_insert(cause);
+            }
+        }
+        Self { matched: matches.take_before(i64::MAX).into_keys().collect(), ..sample }
+    }
+}
+
+/// The refusal of a mask that has matched none of `count` records, which are the topic's newest or first.
+pub(crate) fn unmatched_mask(option: &str, path: &str, which: &str, count: usize) -> Halt {
+    Halt::stop(
+        format_args!(
+            "--{option} {} matches none of the topic's {which} records ({count} checked), so a field with another path would be \
+             delivered unmasked",
+            path.escape_debug()
+        ),
+        format!("correct the path, or add --{OPTIONAL_MASKS} if the field is rare"),
+    )
 }
 
 /// Whether one of the last records before these `ends` is the dead letter of a delivery. The caller bounds the time.

@@ -1,7 +1,6 @@
 //! Applies a delivery's filters to one record, in the way that its target needs. Pure.
 //!
-//! An endpoint gets a record that a filter cannot read, as in Lambda, and its handler looks again. Nothing looks again
-//! in a table, a file or an index, so there the record is bad.
+//! A record that a filter cannot read is bad, whatever the target is.
 //!
 //! A deleted key would stay in a keyed target without its delete, so deletes pass all rules on the value. A delete event
 //! that passes only for that reason becomes a tombstone, because it holds a row that the filter does not want. A mirror
@@ -65,8 +64,10 @@ pub(super) fn select(
             "the filter cannot read the {part}, whose schema is not registered for the topic: see --schema-subject{}",
             part.of(&entry.record).and_then(|data| Frame::read(None, data)).map_or("", |frame| frame.remedy())
         ))),
-        FilterOutcome::Unreadable(_) if matches!(target, Target::Http(_) | Target::Lambda(_)) => Ok(true),
-        FilterOutcome::Unreadable(Part::Value) if removal(parts.value) == Some(Removal::Null) => Ok(false),
+        // An endpoint may keep state by key, and a null has nothing to hide.
+        FilterOutcome::Unreadable(Part::Value) if removal(parts.value) == Some(Removal::Null) => {
+            Ok(matches!(target, Target::Http(_) | Target::Lambda(_)))
+        }
         FilterOutcome::Unreadable(part) => Err(BadRecord(format!(
             "the filter cannot read the {part}: a pattern on fields needs valid JSON or a schema, and a list of values \
              needs text or a number"

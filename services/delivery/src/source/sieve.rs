@@ -50,6 +50,7 @@ impl Sieve {
         }
         let open = || Box::pin(async { Reader::open(&self.job, &chunk).await.map(Arc::new) });
         let reader = self.reader.get_or_try_init(open).await?.clone();
+        Box::pin(reader.check_masks(&chunk.entries)).await?;
         let mut framers = reader.framers(&chunk.entries).await?;
         chunk.dropped = chunk.entries.split_off(count);
         let origin = chunk.origin();

@@ -88,6 +88,12 @@ impl Registered {
                 (last.topic_id != definition.topic_id, OTHER_TOPIC),
                 (hashed(&last) != hashed(definition), "was made with another --hash, and a column keeps its type"),
                 (
+                    last.options.lacks_hash_key()
+                        && definition.options.lacks_hash_key()
+                        && last.generated_hash_key() != definition.generated_hash_key(),
+                    "has hashes with another key than this cluster's, or with none",
+                ),
+                (
                     ["to", "endpoint"].iter().any(|&it| last.options.0.get(it) != definition.options.0.get(it)),
                     "was made with another --to or --endpoint",
                 ),

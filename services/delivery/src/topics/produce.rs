@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use weir_admin::failure::reason;
-use weir_client::{Client, ClientError};
+use weir_client::{Client, ClientError, Transaction};
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{TopicId, TopicPartition};
@@ -15,7 +15,7 @@ use weir_protocol::records::{BatchBuilder, BuildError, Record};
 use weir_table::entry::content_bytes;
 
 use super::REQUEST_TIMEOUT;
-use super::coordinators::{Producer, failed};
+use super::coordinators::failed;
 use super::pending::Outgoing;
 use crate::halt::Halt;
 use crate::job::Counts;
@@ -31,7 +31,7 @@ const ACKS_ALL: i16 = -1;
 pub(super) struct Sink<'a> {
     /// It has the owner's rights.
     pub(super) client: &'a Client,
-    pub(super) producer: &'a Producer,
+    pub(super) producer: &'a Transaction,
     pub(super) topic_id: TopicId,
     pub(super) partition: TopicPartition,
 }
@@ -75,8 +75,8 @@ impl Sink<'_> {
     }
 
     fn batch<'r>(&self, records: impl Iterator<Item = &'r Record>, sequence: i32) -> Result<Bytes, BuildError> {
-        let Producer { id, epoch, .. } = self.producer;
-        let mut builder = BatchBuilder::new(Codec::Lz4).transactional(true).producer(id.0, *epoch, sequence);
+        let Transaction { producer_id, epoch, .. } = self.producer;
+        let mut builder = BatchBuilder::new(Codec::Lz4).transactional(true).producer(producer_id.0, *epoch, sequence);
         for Record { timestamp, key, value, headers, .. } in records {
             builder.append(*timestamp, key.as_deref(), value.as_deref(), headers)?;
         }

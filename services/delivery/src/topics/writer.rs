@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::time::{Instant, sleep_until};
-use weir_client::Client;
+use weir_client::{Client, Transaction};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::ordered::Ordered;
 
-use super::coordinators::{Coordinators, Producer};
+use super::coordinators::Coordinators;
 use super::intent::{Intent, Outcome};
 use super::pending::{Outgoing, Pending};
 use super::produce::Sink;
@@ -63,7 +63,7 @@ impl<'a> Writer<'a> {
     pub(super) async fn run(self) -> Result<(), Halt> {
         let job = self.job;
         let mut source = ChunkSource::open(job, job.positions());
-        let mut last: Option<(Producer, Instant)> = None;
+        let mut last: Option<(Transaction, Instant)> = None;
         let mut due = Instant::now();
         while !job.is_ending() {
             let (mut pending, outcome) = self.gather(&mut source, due).await;
@@ -108,7 +108,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Makes one transaction, and returns the producer of the next.
-    async fn commit(&self, producer: Producer, mut pending: Pending) -> Result<Producer, Halt> {
+    async fn commit(&self, producer: Transaction, mut pending: Pending) -> Result<Transaction, Halt> {
         let positions = std::mem::take(&mut pending.positions);
         let intent = Intent::begin(self.job, &self.letters, &self.transactional_id, positions).await?;
         self.step(&intent, "topic-begun");
@@ -129,10 +129,10 @@ impl<'a> Writer<'a> {
 
     async fn transact(
         &self,
-        producer: &Producer,
+        producer: &Transaction,
         intent: &Intent,
         pending: Pending,
-    ) -> Result<(Producer, Counts), Halt> {
+    ) -> Result<(Transaction, Counts), Halt> {
         let job = self.job;
         let Pending { records, letters, mut counts, .. } = pending;
         // A run that has lost its intent writes no letter, since another run may be delivering that record.
@@ -157,7 +157,7 @@ impl<'a> Writer<'a> {
 
     async fn produce(
         &self,
-        producer: &Producer,
+        producer: &Transaction,
         records: BTreeMap<i32, Vec<Outgoing>>,
     ) -> Result<Vec<(Counts, Vec<Letter>)>, Halt> {
         let mut writes = Vec::new();

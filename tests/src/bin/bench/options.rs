@@ -59,7 +59,7 @@ pub(crate) struct Options {
     /// Groups of three members in `heartbeats`.
     #[arg(long)]
     pub(crate) groups: Option<u32>,
-    /// Records that wait for their time in `queue-waiting`.
+    /// Records that wait for their time in `queue-waiting`, and dead letters in `queue-redrive`.
     #[arg(long)]
     pub(crate) waiting_records: Option<usize>,
     /// Schemas in `many-schemas`.
@@ -184,6 +184,8 @@ pub(crate) enum Scenario {
     QueueFailover,
     /// A million records wait for their time in a queue: memory, and the delay of other records.
     QueueWaiting,
+    /// A million dead letters are redriven: time and memory.
+    QueueRedrive,
     /// Two workers on four partitions, one with a job of ten minutes: the time for the other jobs.
     QueueLongJob,
     /// A schema by its id, against a bare HTTP answer.
@@ -374,7 +376,7 @@ impl Options {
         self.groups.unwrap_or(if self.quick { 1000 } else { 10_000 })
     }
 
-    /// Records that wait for their time in `queue-waiting`.
+    /// Records that wait for their time in `queue-waiting`, and dead letters in `queue-redrive`.
     pub(crate) fn waiting_records(&self) -> usize {
         self.waiting_records.unwrap_or(if self.quick { 100_000 } else { 1_000_000 })
     }

@@ -124,6 +124,10 @@ pub(crate) enum Bug {
     KeepFailedUploads,
     /// A queue finishes records although their dead letters could not be written.
     FinishWithoutLetter,
+    /// It forgets which letters it has revived.
+    ReviveAgain,
+    /// Retention does not wait for a queue.
+    ExpireUnfinished,
     /// The group coordinator appends a share partition's progress before its pages.
     StoreHeadFirst,
     /// It answers a write of that state as soon as it is in its own log.
@@ -215,7 +219,8 @@ impl Bug {
     /// The rule of queues that finds the bug; the others do not count then.
     pub(crate) fn queue_rule(self) -> Option<QueueRule> {
         match self {
-            Bug::FinishWithoutLetter | Bug::StoreHeadFirst => Some(QueueRule::NothingIsLost),
+            Bug::FinishWithoutLetter | Bug::StoreHeadFirst | Bug::ExpireUnfinished => Some(QueueRule::NothingIsLost),
+            Bug::ReviveAgain => Some(QueueRule::RedrivenOnce),
             Bug::AnswerStateOnAppend | Bug::ConfirmBeforeWrite | Bug::IgnoreFencing => {
                 Some(QueueRule::ConfirmedIsFinal)
             }

@@ -5,6 +5,7 @@
 //!   delivery counts as late only if one of its acknowledgements was confirmed.
 //! - A confirmation shows that the member has held the record without a break since its delivery, unless the record may have
 //!   been finished by then: as in Kafka, acknowledgements below the first unfinished record succeed and do nothing.
+//! - Each dead letter may give its record one more life, at a time that the members do not know.
 //! - The answer to a fetch may be lost, so a record can use up its deliveries unseen. Its dead letter tells that.
 
 #[cfg(test)]
@@ -46,11 +47,13 @@ impl Rule {
         match self {
             Rule::Finished => "every record of a queue is accepted or has a dead letter",
             Rule::OneHolder => "no record of a queue is held by two members at a time",
-            Rule::NotAgain => "no record of a queue is delivered after its acknowledgement was confirmed",
+            Rule::NotAgain => {
+                "no record of a queue is delivered after its acknowledgement was confirmed, except once for each dead letter"
+            }
             Rule::KeyOrder => "a record of a queue is delivered only after the one before it with its key is finished",
             Rule::Content => "deliveries and dead letters have the key and the value of their record",
             Rule::Redriven => "a redrive that succeeds has sent back every earlier dead letter",
-            Rule::SentOnce => "no dead letter is redriven or retried twice",
+            Rule::SentOnce => "no other reader of a queue's topic gets a record twice, whatever is redriven",
         }
     }
 }
@@ -67,12 +70,15 @@ struct Life<'a> {
     job: &'a Job,
     deliveries: Vec<&'a Delivery>,
     letters: Vec<&'a Letter>,
+    may_be_redriven: bool,
 }
 
 impl<'a> Judge<'a> {
     /// Passes over records that are not in [`History::records`]: a write that had timed out may arrive after the end.
     pub(super) fn new(history: &'a History) -> Self {
-        let life = |(&place, job)| (place, Life { place, job, deliveries: Vec::new(), letters: Vec::new() });
+        let may_be_redriven = history.may_be_redriven;
+        let life =
+            |(&place, job)| (place, Life { place, job, deliveries: Vec::new(), letters: Vec::new(), may_be_redriven });
         let mut lives: BTreeMap<_, _> = history.records.iter().map(life).collect();
         for delivery in &history.deliveries {
             lives.entry(delivery.place).and_modify(|life| life.deliveries.push(delivery));
@@ -112,21 +118,15 @@ impl<'a> Judge<'a> {
     }
 
     fn sent_twice(&self) -> Vec<String> {
-        let mut by_job = BTreeMap::<&Job, (Vec<Place>, usize)>::new();
-        for life in self.lives.values() {
-            let (places, letters) = by_job.entry(life.job).or_default();
-            places.push(life.place);
-            *letters += life.letters.len();
-        }
-        let doubled = by_job.into_values().filter(|(places, letters)| *letters > 0 && places.len() > letters + 1);
-        doubled.map(|(places, letters)| format!("a job with {letters} dead letters is at {places:?}")).collect()
+        let mut places = BTreeMap::new();
+        let doubled =
+            |life: &Life<'a>| Some(format!("{:?} is at {:?} too", life.place, places.insert(life.job, life.place)?));
+        self.lives.values().filter_map(doubled).collect()
     }
 
     fn not_redriven(&self) -> Vec<String> {
-        let last: BTreeMap<_, _> = self.lives.values().map(|life| ((life.place.0, life.job), life.place)).collect();
         let is_left = |life: &&Life<'a>| {
-            let is_due = life.letters.iter().any(|letter| letter.offset < self.redriven_end);
-            is_due && last[&(life.place.0, life.job)] == life.place
+            life.letters.last().is_some_and(|letter| letter.offset < self.redriven_end) && !life.may_be_accepted()
         };
         self.lives.values().filter(is_left).map(|life| format!("{:?}", life.letters)).collect()
     }
@@ -134,9 +134,16 @@ impl<'a> Judge<'a> {
 
 impl<'a> Life<'a> {
     fn lost(&self) -> Option<String> {
-        let mut endings = self.deliveries.iter().flat_map(|delivery| ending(delivery));
-        let is_finished = !self.letters.is_empty() || endings.any(|it| it.kind == Accept);
-        (!is_finished).then(|| format!("{:?}: {:?}", self.place, self.deliveries))
+        (self.letters.is_empty() && !self.may_be_accepted()).then(|| format!("{:?}: {:?}", self.place, self.deliveries))
+    }
+
+    fn may_be_accepted(&self) -> bool {
+        self.deliveries.iter().filter_map(|delivery| ending(delivery)).any(|it| it.kind == Accept)
+    }
+
+    /// The most times that redrives have made the record available again.
+    fn revivals(&self) -> usize {
+        if self.may_be_redriven { self.letters.len() } else { 0 }
     }
 
     fn held_twice(&self) -> Option<String> {
@@ -163,8 +170,15 @@ impl<'a> Life<'a> {
     }
 
     fn delivered_again(&self) -> Option<String> {
-        let is_broken = self.late_deliveries().any(is_from_owner);
-        is_broken.then(|| format!("{:?}", self.deliveries))
+        let mut deliveries = Vec::from_iter(self.deliveries.iter().filter(|delivery| is_from_owner(delivery)));
+        deliveries.sort_by_key(|delivery| delivery.asked);
+        let mut ended = None;
+        let mut returns = 0;
+        for delivery in deliveries {
+            returns += usize::from(ended.take_if(|at| *at < delivery.asked).is_some());
+            ended = ended.into_iter().chain(ending(delivery).and_then(confirmed_at)).min();
+        }
+        (returns > self.revivals()).then(|| format!("{:?}", self.deliveries))
     }
 
     /// The deliveries that were asked for after an acceptance or a rejection was confirmed.
@@ -177,7 +191,8 @@ impl<'a> Life<'a> {
     fn overtakes(&self, before: &Life<'a>) -> Option<String> {
         let first = self.deliveries.iter().min_by_key(|delivery| delivery.received)?;
         let is_early = first.received < before.earliest_end(before.deliveries.iter().copied());
-        let comes_back = before.deliveries.iter().any(|it| first.received < it.asked && is_from_owner(it));
+        let comes_back =
+            before.revivals() == 0 && before.deliveries.iter().any(|it| first.received < it.asked && is_from_owner(it));
         (is_early || comes_back).then(|| format!("{first:?} overtakes {:?}: {:?}", before.place, before.deliveries))
     }
 

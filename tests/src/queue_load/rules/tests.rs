@@ -136,20 +136,19 @@ fn a_delivery_or_a_letter_with_another_content_breaks_the_rule() {
 }
 
 #[test]
-fn a_redriven_letter_needs_a_later_copy_of_its_record() {
-    let redriven = |redriven_end, next| {
-        let history = History::of(&[("a", "1"), ("a", next)]).give_up(0, Release).give_up(1, Release);
-        History { redriven_end, ..history }
-    };
-    redriven(0, "2").breaks(&[]);
-    redriven(1, "2").breaks(&[Rule::Redriven]);
-    redriven(1, "1").breaks(&[]);
-    redriven(2, "1").breaks(&[Rule::Redriven]);
+fn a_redriven_letter_needs_an_acceptance_or_a_later_letter() {
+    let redriven = |redriven_end| History { redriven_end, ..History::of_one_record().give_up(0, Release) };
+    redriven(0).breaks(&[]);
+    redriven(1).breaks(&[Rule::Redriven]);
+    redriven(1).give_up(0, Release).breaks(&[]);
+    redriven(1).deliver(0, 4..5, &[confirmed(Accept, 6)]).breaks(&[]);
 }
 
 #[test]
-fn each_copy_of_a_record_needs_a_letter_of_its_own() {
-    let thrice = || History::of(&[("a", "1"); 3]).give_up(0, Release).deliver(2, 4..5, &[confirmed(Accept, 6)]);
-    thrice().give_up(1, Release).breaks(&[]);
-    thrice().deliver(1, 0..1, &[confirmed(Accept, 2)]).breaks(&[Rule::SentOnce]);
+fn each_return_of_a_record_needs_a_letter_of_its_own_and_writes_nothing() {
+    let dead = History::of_one_record().deliver(0, 0..1, &[confirmed(Reject, 2)]).give_up(0, Reject);
+    let once = History { may_be_redriven: true, ..dead }.deliver(0, 4..5, &[confirmed(Accept, 6)]);
+    once.breaks(&[]);
+    once.deliver(0, 8..9, &[confirmed(Accept, 10)]).breaks(&[Rule::NotAgain]);
+    History::of(&[("a", "1"); 2]).give_up(0, Release).give_up(1, Release).breaks(&[Rule::SentOnce]);
 }

@@ -219,7 +219,6 @@ fn transactions() -> Vec<Case> {
     let marker = write_txn_markers_request::WritableTxnMarker::default();
     let markers = WriteTxnMarkersRequest::default()
         .with_markers(vec![marker.with_topics(vec![marked.with_partition_indexes(vec![0])])]);
-    let seal = markers.clone().with_unknown_tagged_field(weir_private::numbers::SEAL_TAG, Default::default());
     let end = EndTxnRequest::default().with_transactional_id(transactional_id());
     let describe = || DescribeTransactionsRequest::default().with_transactional_ids(vec![transactional_id()]);
     vec![
@@ -232,7 +231,6 @@ fn transactions() -> Vec<Case> {
         case(0..=5, commit(), &[(Read, Group)], GROUP_DENIED),
         case(0..=5, commit(), &[(Read, Topic)], TOPIC_DENIED),
         case(0..=5, end, &[(Write, Id)], TRANSACTIONAL_ID_DENIED),
-        case(1..=2, seal, &[(Write, Topic)], TOPIC_DENIED),
         case(1..=2, markers, &[(Alter, Cluster), (ClusterAction, Cluster)], CLUSTER_DENIED),
         case(0..=0, describe(), &[(Describe, Id)], TRANSACTIONAL_ID_DENIED),
         case(0..=0, describe(), &[(Describe, Topic)], Hides(TOPIC)),

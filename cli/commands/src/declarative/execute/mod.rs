@@ -217,6 +217,9 @@ impl Executor<'_> {
             return if has_consumers { Err(StepError::QueueInUse(name.to_owned()).into()) } else { Ok(()) };
         }
         topic_lookup::until_usable(self.admin, topic).await;
+        if queue_lookup::find(self.admin, name).await?.is_none() {
+            queue_start::equip(self.admin, name, topic).await?;
+        }
         queue_start::begin(self.admin, name, topic).await
     }
 

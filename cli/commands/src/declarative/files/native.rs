@@ -1,7 +1,6 @@
 //! Weir's own form of a document. `docs/reference/apply.schema.json` describes it for editors.
 
 use weir_admin::access::quotas;
-use weir_admin::queues::dead_letters;
 use weir_private::groups::BOOKMARK_SUFFIX;
 use weir_protocol::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use weir_protocol::sasl::ScramMechanism;
@@ -67,12 +66,6 @@ pub(super) const SECTIONS: [Section; 9] = [
     },
 ];
 
-/// The settings that `weir queue create` adds by itself, each with the effect of its absence.
-const USUAL_QUEUE_SETTINGS: [(&str, &str); 2] = [
-    (dead_letters::TOPIC_KEY, "the queue drops records that are rejected or reach the delivery limit"),
-    ("share.auto.offset.reset", "the queue may skip the first records of a partition that is added later"),
-];
-
 /// The key that names an ACL's resource.
 pub(crate) fn resource_key(resource_type: ResourceType) -> &'static str {
     match resource_type {
@@ -125,13 +118,7 @@ fn add_queue(declaration: &mut Declaration, queue: &Node) -> Result<(), Mistake>
     for topic in queue.get("topics").unwrap_or(node).one_or_many() {
         declaration.add(Item::Queue(name.to_owned(), topic.name()?.to_owned()), Wanted::Queue, topic)?;
     }
-    let settings = queue.get("settings");
-    for (key, effect) in USUAL_QUEUE_SETTINGS {
-        if settings.and_then(|settings| settings.get(key)).is_none() {
-            declaration.warn(node, &format!("without the setting {key}, {effect}"));
-        }
-    }
-    declaration.add_settings(&Scope::Group(name.to_owned()), settings)
+    declaration.add_settings(&Scope::Group(name.to_owned()), queue.get("settings"))
 }
 
 fn add_user(declaration: &mut Declaration, user: &Node) -> Result<(), Mistake> {

@@ -7,7 +7,7 @@ use weir_admin::queues::dead_letters;
 
 use super::{Action, Change};
 use crate::declarative::files::Declaration;
-use crate::declarative::item::{Cluster, Item};
+use crate::declarative::item::{Cluster, Item, Scope, topics_of_queue};
 
 pub(super) fn of_copies(changes: &[Change], cluster: &Cluster) -> Option<String> {
     let settings = changes.iter().map(|change| &change.item).filter(|item| matches!(item, Item::Setting(..)));
@@ -19,7 +19,12 @@ pub(super) fn of_copies(changes: &[Change], cluster: &Cluster) -> Option<String>
 }
 
 pub(super) fn of_dead_letters(changes: &[Change], declaration: &Declaration, cluster: &Cluster) -> Option<String> {
-    let settings = changes.iter().filter_map(Change::setting).filter(|(key, _)| key == dead_letters::TOPIC_KEY);
+    // A new queue gets its dead-letter topic.
+    let is_new = |group: &str| {
+        topics_of_queue(&cluster.items, group).is_empty() && !topics_of_queue(&declaration.items, group).is_empty()
+    };
+    let changes = changes.iter().filter(|it| !matches!(&it.item, Item::Setting(Scope::Group(name), _) if is_new(name)));
+    let settings = changes.filter_map(Change::setting).filter(|(key, _)| key == dead_letters::TOPIC_KEY);
     let topics = settings.filter_map(|(_, name)| name.filter(|name| !name.is_empty())).map(Item::Topic);
     let missing = listed(topics.filter(|it| !declaration.items.contains_key(it) && !cluster.items.contains_key(it)))?;
     Some(format!("named for dead letters, but neither declared nor found: {missing}"))

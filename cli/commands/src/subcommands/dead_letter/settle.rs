@@ -13,6 +13,7 @@ use weir_delivery::api::RedriveState;
 use weir_delivery::api::letter::{Keeper, Retried, standing};
 
 use super::source::{ChosenLetter, Refusal};
+use crate::admin::redriving::Appending;
 use crate::error::CommandError;
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
@@ -20,8 +21,8 @@ use crate::output::{self, Format};
 
 /// Send one dead letter again, as it is or with another value.
 ///
-/// A delivery's letter goes to that delivery's target alone. Any other goes back to its topic, where every reader gets it. No
-/// later redrive sends the letter again.
+/// A delivery's letter goes to that delivery's target alone. A queue gets its original again. A corrected record of a
+/// queue, and any other letter, is appended to its topic, where every reader gets it. No later redrive sends the letter again.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir dead-letter retry 0 --queue jobs --value 'resize photo 18'"])]
 pub(super) struct RetryArguments {
@@ -36,6 +37,8 @@ pub(super) struct RetryArguments {
     /// Send it although its key has a later record. A mirror and a keyed index never get such a record.
     #[arg(long)]
     include_superseded: bool,
+    #[command(flatten)]
+    appending: Appending,
     /// Longest wait for a delivery's outcome.
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = quantity::duration)]
     wait: Duration,
@@ -60,7 +63,11 @@ impl RetryArguments {
             None => self.value.clone().map(String::into_bytes),
         };
         let correction = value.map(|value| Correction { value: value.into(), stale_header: None });
-        Ok(Retry { correction, includes_superseded: self.include_superseded })
+        Ok(Retry {
+            correction,
+            includes_superseded: self.include_superseded,
+            at_least_once: self.appending.at_least_once,
+        })
     }
 }
 
@@ -75,19 +82,22 @@ pub(super) async fn retry(admin: &Admin, arguments: &RetryArguments, format: For
         let cause = format!("it lacks the delivery's signature; with --topic {topic} it goes back to the source topic");
         return Err(Refusal { doing: format!("retry dead letter {name}"), cause }.into());
     }
-    let retried = keeper.retry(admin, &letter, &retry, arguments.wait).await;
-    let (redrive, new_letter) = match retried.map_err(|error| chosen.failed("retry", error))? {
-        Retried::Written(partition) => {
-            let topic = &*partition.topic;
-            match format {
-                Format::Json => output::print_json(&json!({"letter": name, "state": "retried", "topic": topic}))?,
-                Format::Table => {
-                    output::print(&format!("retried dead letter {name}: its record is in {partition} again"))?
-                }
-            }
-            output::remark(&format!("every other group or delivery that reads {topic} gets the record again too"));
-            return Ok(());
+    let retried = if let Keeper::Bookmark(owner) = keeper {
+        let planned = letter.plan_retry(admin, owner, &retry).await.map_err(|error| chosen.failed("retry", error))?;
+        if planned.appends() {
+            arguments.appending.confirm("the letter", &planned.target.topic)?;
         }
+        Retried::by(planned).await.map_err(Into::into)
+    } else {
+        keeper.retry(admin, &letter, &retry, arguments.wait).await
+    };
+    let tell = |topic: &str, outcome: String| match format {
+        Format::Json => output::print_json(&json!({"letter": name, "state": "retried", "topic": topic})),
+        Format::Table => output::print(&format!("retried dead letter {name}: {outcome}")),
+    };
+    let (redrive, new_letter) = match retried.map_err(|error| chosen.failed("retry", error))? {
+        Retried::Revived(partition) => return tell(&partition.topic, "the queue has its record again".to_owned()),
+        Retried::Appended(partition) => return tell(&partition.topic, format!("its record is in {partition} again")),
         Retried::Ordered { redrive, notes, new_letter } => {
             notes.iter().for_each(|note| output::remark(note));
             (redrive, new_letter)

@@ -19,13 +19,11 @@ use weir_protocol::records::Record;
 use super::source::{ChosenLetter, LetterSource, Refusal};
 use crate::error::CommandError;
 use crate::input::help::examples;
-use crate::output::{self, Format, numbers, words};
+use crate::output::{self, Format, numbers, record_text, shortened, words};
 
 /// The size to which the parts of a listed letter are cut.
 const CUT_BYTES: u32 = 16 << 10;
 const PATIENCE: Duration = Duration::from_secs(30);
-/// The characters of a cause, and of a value, in a row.
-const MAX_CELL_CHARS: usize = 60;
 
 /// List the newest dead letters with their causes and states.
 #[derive(Debug, Args)]
@@ -84,7 +82,11 @@ impl Listed {
             topic: origin.as_ref().map(|it| it.partition.topic.to_string()),
             partition: origin.as_ref().map(|it| it.partition.partition.get()),
             offset: origin.map(|it| it.offset),
-            value: text(record.value.as_deref()),
+            value: if letter.is_some_and(|it| it.is_encrypted()) {
+                "(encrypted, because the delivery has a mask)".to_owned()
+            } else {
+                record_text(record.value.as_deref())
+            },
         }
     }
 
@@ -103,20 +105,6 @@ impl Listed {
         ];
         cells.map(|cell| cell.replace(char::is_control, " "))
     }
-}
-
-/// A key or a value for a terminal.
-fn text(bytes: Option<&[u8]>) -> String {
-    let Some(bytes) = bytes else { return "(null)".to_owned() };
-    let is_plain = |text: &&str| !text.contains(|it: char| it.is_control() && it != '\n' && it != '\t');
-    str::from_utf8(bytes).ok().filter(is_plain).map_or_else(|| "(binary)".to_owned(), str::to_owned)
-}
-
-fn shortened(mut cell: String) -> String {
-    if let Some((end, _)) = cell.char_indices().nth(MAX_CELL_CHARS) {
-        cell.replace_range(end.., "...");
-    }
-    cell
 }
 
 pub(super) async fn list(admin: &Admin, arguments: &ListArguments, format: Format) -> Result<(), CommandError> {
@@ -170,7 +158,7 @@ pub(super) async fn one(admin: &Admin, arguments: &ShowArguments, format: Format
     }
     let [name, state, age, origin, cause, _] = facts.cells();
     let attempts = output::or_dash(facts.attempts);
-    let key = text(letter.record.key.as_deref());
+    let key = record_text(letter.record.key.as_deref());
     let value = &facts.value;
     output::print(&format!(
         "letter    {name} in topic {topic}\nstate     {state}\nfailed    {age} ago\ncause     {cause}\n\

@@ -88,9 +88,7 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
         ))?;
     }
     if let Target::Topic(target) = &settings.target {
-        tell(&format!(
-            "`weir consume {target} --read-committed` reads each record once, as any consumer of committed records"
-        ))?;
+        tell(&format!("`weir consume {target}` reads each record once, as does any consumer of committed records"))?;
         if options.has("omit") || options.has("hash") {
             tell("a masked key or value is written as JSON without a schema id, also if it was Avro or Protobuf")?;
         }
@@ -98,7 +96,7 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
     tell(&format!("`weir delivery describe {}` shows its progress", created.name))
 }
 
-/// Asks before a doubtful mask lets a field through. The creation repeats the check, and reports its errors.
+/// Asks before masks make dead letters of records. The creation repeats the check, and reports its errors.
 async fn confirm_masks(client: &Client, create: &Create, confirmation: Confirmation) -> Result<(), CommandError> {
     if !confirmation.will_ask() {
         return Ok(());

@@ -77,8 +77,8 @@ impl Failure for RedriveError {
                 "an appending table gets the records that the topic still has with --from-topic, and so does a new target".to_owned()
             }
             Self::Unsigned { .. } => {
-                "`weir topic redrive` appends all letters to the source topic without that check, so \
-                                      use it only if you trust every writer of the dead-letter topic"
+                "`weir topic redrive` appends such letters to the source topic without that check, so \
+                 use it only if you trust every writer of the dead-letter topic"
                     .to_owned()
             }
         })

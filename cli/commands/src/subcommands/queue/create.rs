@@ -8,6 +8,7 @@ use clap::builder::NonEmptyStringValueParser;
 use serde::Serialize;
 use weir_admin::finding::counted;
 use weir_admin::queues::dead_letters::{self, TOPIC_KEY};
+use weir_admin::queues::peek::ISOLATION_KEY;
 use weir_admin::queues::readers;
 use weir_admin::setting::{ConfigSource, Setting, settings};
 use weir_admin::text::quantity;
@@ -15,20 +16,16 @@ use weir_admin::text::shell::quoted;
 use weir_client::{Admin, ConfigChange, ConfigResource};
 use weir_protocol::error_code::ErrorCode;
 
-use super::create_topics::{self, TopicOptions};
+use super::create_topics::TopicOptions;
 use crate::admin::queue_lookup;
-use crate::admin::queue_start::begin;
+use crate::admin::queue_start::{self, COPY_KEY, PREFIX_KEY, START_KEY, begin, prefix};
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
 use weir_private::groups::BOOKMARK_SUFFIX;
 
-/// The brokers' key for the start of the names of dead-letter topics, and its default.
-const PREFIX_KEY: &str = "errors.deadletterqueue.topic.name.prefix";
-const DEFAULT_PREFIX: &str = "dlq.";
-const COPY_KEY: &str = "errors.deadletterqueue.copy.record.enable";
-const START_KEY: &str = "share.auto.offset.reset";
+const HOLD_KEY: &str = "share.retention.hold.enable";
 const LOCK_KEY: &str = "share.record.lock.duration.ms";
 const LIMIT_KEY: &str = "share.delivery.count.limit";
 const DELAY_KEY: &str = "share.delay.ms";
@@ -80,6 +77,9 @@ pub(super) struct Arguments {
     /// Drop the records that are rejected or reach the delivery limit.
     #[arg(long, conflicts_with = "dead_letter_topic")]
     no_dead_letters: bool,
+    /// Let retention delete unfinished records and unsettled dead letters. By default it waits for them.
+    #[arg(long)]
+    expire: bool,
 }
 
 fn name(text: &str) -> Result<String, String> {
@@ -111,12 +111,12 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let before = settings(admin, &group).await?;
     let topic = arguments.topic(admin, existed).await?;
     let dead_letter_topic = arguments.dead_letter_topic(&topic, existed, &before, prefix(admin).await.as_deref())?;
-    let changes = arguments.changes(&before, dead_letter_topic.as_deref());
+    let changes = arguments.changes(&before, !existed, dead_letter_topic.as_deref());
     let topics = arguments.topics.plan(admin, &topic, dead_letter_topic.as_deref()).await?;
     // Everything is validated first, so that a wrong option leaves nothing behind.
     for validate_only in [true, false] {
         for topic in &topics {
-            create_topics::create(admin, topic, validate_only).await?;
+            queue_start::create_topic(admin, topic, validate_only).await?;
         }
         admin.alter_configs(&group, &changes, validate_only).await.map_err(|error| {
             let bounds = arguments.bounds().filter(|_| error.code() == Some(ErrorCode::InvalidConfig));
@@ -164,7 +164,7 @@ impl Arguments {
         if self.no_dead_letters || existed && named.is_none() {
             return Ok(None);
         }
-        let usual = || format!("{}{}", prefix.filter(|it| !it.is_empty()).unwrap_or(DEFAULT_PREFIX), self.name);
+        let usual = || queue_start::usual_letter_topic(&self.name, prefix);
         let topic = named.map_or_else(usual, str::to_owned);
         let wrong = match prefix {
             _ if topic == source => "another topic than the queue's own".to_owned(),
@@ -176,13 +176,15 @@ impl Arguments {
         Err(CommandError::Usage(format!("dead letters cannot go to {topic}: give --dead-letter-topic {wrong}")))
     }
 
-    fn changes(&self, before: &[Setting], dead_letter_topic: Option<&str>) -> Vec<(String, ConfigChange)> {
-        let is_unset = |key: &str| !before.iter().any(|it| it.name == key && it.source == ConfigSource::Group);
+    fn changes(
+        &self,
+        before: &[Setting],
+        is_new: bool,
+        dead_letter_topic: Option<&str>,
+    ) -> Vec<(String, ConfigChange)> {
         let ms = |duration: Option<Duration>| duration.map(|it| it.as_millis().to_string());
         let values = [
-            (START_KEY, is_unset(START_KEY).then(|| "earliest".to_owned())),
-            (TOPIC_KEY, dead_letter_topic.map(str::to_owned)),
-            (COPY_KEY, (dead_letter_topic.is_some() && is_unset(COPY_KEY)).then(|| "true".to_owned())),
+            (HOLD_KEY, self.expire.then(|| "false".to_owned())),
             (LOCK_KEY, ms(self.lock)),
             (LIMIT_KEY, self.deliveries.map(|count| count.to_string())),
             (BACKOFF_KEY, ms(self.backoff)),
@@ -192,8 +194,10 @@ impl Arguments {
             ("share.order.by.key", self.order_by_key.then(|| "true".to_owned())),
         ];
         let set = values.into_iter().filter_map(|(key, value)| Some((key.to_owned(), ConfigChange::Set(value?))));
-        let is_dropped = dead_letter_topic.is_none() && !is_unset(TOPIC_KEY);
-        set.chain(is_dropped.then(|| (TOPIC_KEY.to_owned(), ConfigChange::Delete))).collect()
+        let is_dropped = dead_letter_topic.is_none() && dead_letters::topic_in(before).is_some();
+        let mut changes = queue_start::usual_changes(before, is_new, dead_letter_topic);
+        changes.extend(set.chain(is_dropped.then(|| (TOPIC_KEY.to_owned(), ConfigChange::Delete))));
+        changes
     }
 
     /// The topic that is named, or else one that the queue reads, or else that of its own name.
@@ -226,7 +230,8 @@ impl Arguments {
 
 /// The group's own settings that stay, except those that every queue gets. They outlive a group, as in Kafka.
 fn inherited(before: &[Setting], changes: &[(String, ConfigChange)]) -> Option<String> {
-    let is_set = |key: &str| [START_KEY, COPY_KEY].contains(&key) || changes.iter().any(|(name, _)| name == key);
+    let is_set =
+        |key: &str| [START_KEY, COPY_KEY, ISOLATION_KEY].contains(&key) || changes.iter().any(|(name, _)| name == key);
     let kept = before.iter().filter(|it| it.source == ConfigSource::Group && !is_set(&it.name));
     let kept: Vec<_> = kept.map(|it| format!("{}={}", it.name, it.value.as_deref().unwrap_or_default())).collect();
     (!kept.is_empty()).then(|| kept.join(", "))
@@ -248,13 +253,6 @@ fn shortened(before: &[Setting], changes: &[(String, ConfigChange)]) -> Vec<Stri
     let of_delay = exceeded(DELAY_KEY, MAX_DELAY_KEY)
         .map(|most| format!("a record is delayed for {most} at most; the group's {MAX_DELAY_KEY} raises that"));
     of_backoff.into_iter().chain(of_delay).collect()
-}
-
-/// The start that the brokers demand of a dead-letter topic's name; `None` if this user may not ask.
-async fn prefix(admin: &Admin) -> Option<String> {
-    let broker = *admin.client().metadata().brokers.keys().next()?;
-    let settings = settings(admin, &ConfigResource::Broker(broker)).await.ok()?;
-    settings.into_iter().find(|it| it.name == PREFIX_KEY)?.value
 }
 
 /// The hint for a setting that the cluster does not have.

@@ -1,25 +1,17 @@
 //! The two topics of `weir queue create`. One that exists keeps its records, and gets the configs that are given.
 
-use std::slice;
 use std::time::Duration;
 
 use clap::Args;
 use weir_admin::finding::counted;
 use weir_admin::moves::Copies;
-use weir_admin::setting::{ConfigSource, Setting, settings};
 use weir_admin::text::quantity;
 use weir_admin::text::shell::quoted;
-use weir_client::{Admin, ConfigChange, ConfigResource, NewTopic};
-use weir_private::share::LETTER_HEADERS_BYTES;
-use weir_protocol::error_code::ErrorCode;
+use weir_client::{Admin, NewTopic};
 
-use crate::admin::topic_lookup::{self, until_usable};
+use crate::admin::{queue_start, topic_lookup};
 use crate::error::CommandError;
 use crate::output;
-
-/// The key by which a topic allows dead letters.
-const CONSENT_KEY: &str = "errors.deadletterqueue.group.enable";
-const LIMIT_KEY: &str = "max.message.bytes";
 
 #[derive(Debug, Args)]
 pub(super) struct TopicOptions {
@@ -29,10 +21,10 @@ pub(super) struct TopicOptions {
     /// How many replicas of each; by default the broker's default.replication.factor.
     #[arg(long, short, value_name = "N", alias = "replicas", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
-    /// How long the topic keeps records, finished or not; by default as the broker says, usually 7d.
+    /// How long the topic keeps finished records; by default as the broker says, usually 7d.
     #[arg(long, value_name = "DURATION", value_parser = quantity::duration)]
     retention: Option<Duration>,
-    /// How long dead letters are kept; by default as the broker says.
+    /// How long settled dead letters are kept; by default as the broker says.
     #[arg(long, value_name = "TIME", value_parser = quantity::duration, conflicts_with = "no_dead_letters")]
     dead_letter_retention: Option<Duration>,
 }
@@ -55,9 +47,7 @@ impl TopicOptions {
         let mut topics = vec![new(topic, self.partitions, self.retention)];
         if let Some(name) = of_letters {
             let mut letters = new(name, Some(1), self.dead_letter_retention);
-            letters.configs.push((CONSENT_KEY.to_owned(), "true".to_owned()));
-            let limit = letter_limit(admin, topic, name).await;
-            letters.configs.extend(limit.map(|bytes| (LIMIT_KEY.to_owned(), bytes.to_string())));
+            letters.configs.extend(queue_start::letter_configs(admin, topic, name).await);
             topics.push(letters);
         } else if self.dead_letter_retention.is_some() {
             let usage = "--dead-letter-retention needs dead letters: give --dead-letter-topic";
@@ -83,40 +73,4 @@ impl TopicOptions {
         }
         Ok(partitions.len())
     }
-}
-
-/// The size limit that the dead-letter topic needs and does not have. If `topic` follows the broker's default, so does it,
-/// and the broker adds the room.
-async fn letter_limit(admin: &Admin, topic: &str, of_letters: &str) -> Option<i32> {
-    let bytes = |setting: Setting| setting.value?.parse::<i32>().ok();
-    let own = limit_of(admin, topic).await.filter(|it| it.source == ConfigSource::Topic)?;
-    let needed = bytes(own)?.saturating_add_unsigned(LETTER_HEADERS_BYTES);
-    (limit_of(admin, of_letters).await.and_then(bytes) < Some(needed)).then_some(needed)
-}
-
-/// `None` if the topic does not exist yet, or this user may not ask.
-async fn limit_of(admin: &Admin, topic: &str) -> Option<Setting> {
-    let settings = settings(admin, &ConfigResource::Topic(topic.to_owned())).await.ok()?;
-    settings.into_iter().find(|it| it.name == LIMIT_KEY)
-}
-
-/// Creates a topic. One that exists gets its configs.
-pub(super) async fn create(admin: &Admin, topic: &NewTopic, validate_only: bool) -> Result<(), CommandError> {
-    let name = &topic.name;
-    let answers = admin.create_topics(slice::from_ref(topic), validate_only).await;
-    match answers.and_then(|answers| answers.into_iter().try_for_each(|(_, answer)| answer.map(drop))) {
-        Ok(()) if validate_only => {}
-        Ok(()) => until_usable(admin, name).await,
-        Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => {
-            return Err(CommandError::client(format!("create topic {name}"), error));
-        }
-        Err(_) if topic.configs.is_empty() => {}
-        Err(_) => {
-            let set = |(key, value): &(String, String)| (key.clone(), ConfigChange::Set(value.clone()));
-            let changes: Vec<_> = topic.configs.iter().map(set).collect();
-            let altered = admin.alter_configs(&ConfigResource::Topic(name.clone()), &changes, validate_only).await;
-            altered.map_err(|error| CommandError::client(format!("give topic {name} its settings"), error))?;
-        }
-    }
-    Ok(())
 }

@@ -98,13 +98,6 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     delete_topics(admin, topics).await?;
     if dead_letters::topic_in(&settings).is_some() {
         delete_group(admin, &Owner::Queue(name).bookmark_group()).await?;
-        // Only a redrive without shipments creates this group, and the user needs no right to it.
-        let claims = Owner::Queue(name).claim_group();
-        if admin.list_groups().await.is_ok_and(|groups| groups.contains_key(&claims))
-            && let Err(error) = delete_group(admin, &claims).await
-        {
-            output::remark(&error.to_string());
-        }
     }
     let own = settings.into_iter().filter(|it| it.source == ConfigSource::Group);
     let changes: Vec<_> = own.map(|it| (it.name, ConfigChange::Delete)).collect();

@@ -20,7 +20,8 @@ use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
 
 /// The settings that are shown even if they are not set on the group.
-const ALWAYS_SHOWN: [&str; 2] = ["share.delivery.count.limit", "share.record.lock.duration.ms"];
+const ALWAYS_SHOWN: [&str; 3] =
+    ["share.delivery.count.limit", "share.record.lock.duration.ms", "share.retention.hold.enable"];
 
 /// Show a queue's waiting, held and dead records, its consumers and its settings.
 #[derive(Debug, Args)]

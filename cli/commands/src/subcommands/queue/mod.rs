@@ -8,6 +8,7 @@ mod create_topics;
 mod delete;
 mod describe;
 mod list;
+mod peek;
 mod purge;
 mod redrive;
 mod state;
@@ -42,7 +43,9 @@ enum Action {
     List(list::Arguments),
     /// Show a queue's waiting, held and dead records, its consumers and its settings.
     Describe(describe::Arguments),
-    /// Redrive a queue's dead letters to the topics that they came from.
+    /// Show a queue's oldest unfinished records without taking them.
+    Peek(peek::Arguments),
+    /// Give a queue the records of its dead letters again.
     Redrive(redrive::Arguments),
     /// Drop a queue's unfinished records. Other groups that read its topic keep theirs.
     Purge(purge::Arguments),
@@ -62,6 +65,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::Create(create) => create::run(&admin, &create, format).await,
         Action::List(list) => list::run(&admin, &list, format).await,
         Action::Describe(describe) => describe::run(&admin, &describe, format).await,
+        Action::Peek(peek) => peek::run(&admin, &peek, format).await,
         Action::Redrive(redrive) => redrive::run(&admin, &redrive, format).await,
         Action::Purge(purge) => purge::run(&admin, &purge, format).await,
         Action::Delete(delete) => delete::run(&admin, &delete, format).await,

@@ -1,4 +1,4 @@
-//! `weir queue redrive`: writes the records of a queue's dead letters to their partitions again.
+//! `weir queue redrive`: gives a queue the records of its dead letters again.
 
 use clap::Args;
 use weir_admin::queues::dead_letters::Owner;
@@ -12,8 +12,9 @@ use crate::input::help::examples;
 use crate::input::patience::Patience;
 use crate::output::Format;
 
-/// Redrive a queue's dead letters to the topics that they came from. Other groups that read those topics get the
-/// records again too.
+/// Give a queue the records of its dead letters again.
+///
+/// Nothing is written, so no other reader of the topic gets them. Only a letter whose original is gone is appended as a new record.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir queue redrive jobs --dry-run", "weir queue redrive jobs"])]
 pub(super) struct Arguments {

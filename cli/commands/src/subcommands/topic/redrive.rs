@@ -1,7 +1,6 @@
 //! `weir topic redrive`: sends back the dead letters that Spring for Apache Kafka or Kafka Connect has written.
 //!
-//! It also takes a delivery's dead letters. Only letters whose headers name the topic of `--to` are sent, because any
-//! producer can write such headers.
+//! Only letters whose headers name the topic of `--to` are sent, because any producer can write such headers.
 
 use clap::Args;
 use weir_admin::queues::dead_letters::Owner;
@@ -14,7 +13,7 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::Format;
 
-/// Redrive the dead letters of a delivery, Spring or Kafka Connect to the topic that they came from.
+/// Append the dead letters of Spring or Kafka Connect to the topic that they came from, in transactions.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir topic redrive invoices-dlt --to invoices"])]
 pub(super) struct Arguments {

@@ -33,7 +33,7 @@ use weir_protocol::ordered::Ordered;
 use weir_protocol::share::AcknowledgeType;
 
 use super::{CHECK_EVERY, FETCH_BYTES, Selection, TopicChoice};
-use crate::admin::{queue_lookup, topic_lookup};
+use crate::admin::{queue_lookup, queue_start, topic_lookup};
 use crate::error::{CommandError, reason};
 use crate::output::remark;
 use crate::process::interrupted::signalled;
@@ -162,8 +162,10 @@ async fn check(admin: &Admin, plan: &QueuePlan) -> Result<(), CommandError> {
         }
         Some(Err(error)) if error.code() == Some(ErrorCode::GroupIdNotFound) => {
             remark(&format!(
-                "there is no share group {group} yet: it begins where its share.auto.offset.reset says, by default at the end"
+                "there is no share group {group} yet: it begins where its share.auto.offset.reset says, by default at the end, \
+                 and {create} would give it dead letters"
             ));
+            queue_start::isolate(admin, group).await;
         }
         _ if io::stderr().is_terminal() => remark(&format!("receiving records from queue {group}; Ctrl-C ends")),
         _ => {}
@@ -245,7 +247,7 @@ impl Taking {
         }
     }
 
-    /// Acknowledges the current records. Those that the work has not reached are released.
+    /// Acknowledges the current records, as far as the work has reached them.
     fn finish(&mut self, done: Result<Done, CommandError>) -> Result<(), CommandError> {
         self.lock = None;
         // Without a verdict, the end of the session hands the record back.
@@ -253,7 +255,12 @@ impl Taking {
         let Done { count, verdict } = *done.as_ref().unwrap_or(&Done::NOTHING);
         let offsets = records.records.iter().map(|it| it.record.offset);
         self.consumer.acknowledge(&records, offsets.clone().take(count), verdict);
-        self.consumer.acknowledge(&records, offsets.skip(count), AcknowledgeType::Release);
+        if self.worker.is_printing() {
+            // The output has ended. The end of the session hands the other records back.
+            self.is_stopping |= count < records.records.len();
+        } else {
+            self.consumer.acknowledge(&records, offsets.skip(count), AcknowledgeType::Release);
+        }
         done.map(drop)
     }
 }

@@ -52,6 +52,10 @@ impl Worker {
         Ok(Self(Kind::Running(RecordCommand::new(line, time_limit), decoder.map(Decoding::start).transpose()?)))
     }
 
+    pub(super) fn is_printing(&self) -> bool {
+        matches!(self.0, Kind::Printing(..))
+    }
+
     pub(super) fn records_at_once(&self) -> usize {
         match self.0 {
             Kind::Printing(..) => PRINTED_AT_ONCE,

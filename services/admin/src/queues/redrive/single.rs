@@ -7,12 +7,11 @@ use std::str::FromStr;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use weir_client::Admin;
+use weir_private::settlement::{Settled, Settlement};
 use weir_protocol::ids::TopicPartition;
-use weir_protocol::records::Record;
+use weir_protocol::records::{Header, Record};
 
-use super::courier::Courier;
-use super::writer::Outgoing;
-use super::{Limits, Redrive};
+use super::{Options, Portion, Redrive, Way};
 use crate::failure::Failed;
 use crate::queues::dead_letters::{self, LETTER_ISOLATION, LetterError, Owner};
 use crate::queues::later::Standing;
@@ -89,10 +88,10 @@ pub struct Correction {
 }
 
 impl Correction {
-    /// Changes the record.
-    pub fn apply(&self, record: &mut Record) {
-        record.value = Some(self.value.clone());
-        record.headers.retain(|(name, _)| self.stale_header.as_ref().is_none_or(|stale| name != stale.as_str()));
+    /// Changes the value and the headers of a record.
+    pub fn apply(&self, value: &mut Option<Bytes>, headers: &mut Vec<Header>) {
+        *value = Some(self.value.clone());
+        headers.retain(|(name, _)| self.stale_header.as_ref().is_none_or(|stale| name != stale.as_str()));
     }
 }
 
@@ -103,6 +102,35 @@ pub struct Retry {
     pub correction: Option<Correction>,
     /// Whether it is sent although its key has a later record, or may have one.
     pub includes_superseded: bool,
+    /// Whether a new record is appended without a transaction.
+    pub at_least_once: bool,
+}
+
+/// The retry of a letter, before it changes anything.
+pub struct PlannedRetry<'a> {
+    redrive: Redrive<'a>,
+    portion: Portion,
+    /// The partition of the letter's record.
+    pub target: TopicPartition,
+}
+
+impl PlannedRetry<'_> {
+    /// Whether the topic gets a new record, and not only the queue its original.
+    pub fn appends(&self) -> bool {
+        self.portion.appends_to().is_some()
+    }
+
+    /// Sends the record, and settles its letter.
+    pub async fn send(mut self) -> Result<(), SingleError> {
+        let outcome = Box::pin(self.redrive.send(self.portion)).await;
+        self.redrive.finish().await;
+        match (outcome, self.redrive.report.sent) {
+            (Ok(()), 0) => Err(SingleError::Settled),
+            (Ok(()), _) => Ok(()),
+            (Err(error), 0) => Err(error.into()),
+            (Err(error), _) => Err(SingleError::Unmarked(error)),
+        }
+    }
 }
 
 /// Why a letter is not retried or discarded.
@@ -134,8 +162,8 @@ pub enum SingleError {
         /// The letter's place there.
         place: Place,
     },
-    /// The record is written, and the mark is missing.
-    #[error("the record was written, and the next redrive or retry will mark its letter: {0}")]
+    /// The record is sent, and the mark is missing.
+    #[error("the record was sent, and the next redrive or retry will mark its letter: {0}")]
     Unmarked(LetterError),
     /// A request has failed.
     #[error(transparent)]
@@ -180,46 +208,61 @@ impl<'a> Single<'a> {
         Ok(Self { topic, place, record, max_batch_bytes })
     }
 
-    /// Writes the letter's record to its partition again, and returns that.
-    pub async fn retry(&self, admin: &Admin, owner: Owner<'_>, retry: &Retry) -> Result<TopicPartition, SingleError> {
+    /// Finds the way back of the letter's record.
+    pub async fn plan_retry<'b>(
+        &'b self,
+        admin: &'b Admin,
+        owner: Owner<'b>,
+        retry: &Retry,
+    ) -> Result<PlannedRetry<'b>, SingleError> {
         let letter = Letter::of(&self.record).filter(|it| owner.has(it)).ok_or(SingleError::NoLetter)?;
-        let limits = Limits { max_letters: 1, max_batch_bytes: self.max_batch_bytes, dry_run: false };
-        let mut redrive = Redrive::new(admin, self.topic, owner, limits).await?;
-        if redrive.settled.is_settled(&self.partition(), self.place.offset) {
-            return Err(SingleError::Settled);
-        }
-        let (origin, mut record) = redrive.record_of(&letter, &self.record).await?.map_err(SingleError::Unsendable)?;
+        let origin = letter.origin().ok_or_else(|| SingleError::Unsendable("its headers name no record".to_owned()))?;
+        let target = origin.partition.clone();
+        let mut redrive = self.open(admin, owner, retry.at_least_once).await?;
+        let may_revive = redrive.revives() && retry.correction.is_none();
+        let mut way = redrive.way(&letter, &self.record, origin, may_revive).await?.map_err(SingleError::Unsendable)?;
         if let Some(screen) = redrive.screen.as_mut().filter(|_| !retry.includes_superseded)
             && screen.standing(&self.partition(), &self.record, self.place.offset + 1).await? != Standing::Current
         {
             return Err(SingleError::Superseded { topic: self.topic.to_owned(), place: self.place });
         }
-        if let Some(correction) = &retry.correction {
-            correction.apply(&mut record);
+        if let (Some(correction), Way::Append(outgoing)) = (&retry.correction, &mut way) {
+            correction.apply(&mut outgoing.record.value, &mut outgoing.record.headers);
         }
-        let letters =
-            vec![Outgoing { offset: self.place.offset, target: origin.clone(), record: letter.revived(&record) }];
-        let mut courier = redrive.courier.expect("a retry is no dry run");
-        let mut is_sent = false;
-        let outcome = Box::pin(courier.send(&self.partition(), letters, |_| is_sent = true)).await;
-        match outcome {
-            Ok(_) if is_sent => Ok(origin),
-            Ok(unshipped) if unshipped.is_empty() => Err(SingleError::Settled),
-            Ok(_) => Err(SingleError::Unsupported),
-            Err(error) if is_sent => Err(SingleError::Unmarked(error)),
-            Err(error) => Err(error.into()),
-        }
+        Ok(PlannedRetry {
+            redrive,
+            target,
+            portion: Portion { partition: self.partition(), end: None, ways: vec![way] },
+        })
     }
 
     /// Marks the letter, so that no redrive sends it.
     pub async fn discard(&self, admin: &Admin, owner: Owner<'_>) -> Result<(), SingleError> {
-        let partition = self.partition();
-        let letters =
-            dead_letters::letters(admin, owner, slice::from_ref(&partition)).await.map_err(LetterError::from)?;
-        let mut courier = Courier::new(admin, self.topic, owner, &letters).await?;
-        let was_dead =
-            Box::pin(courier.discard(&partition, self.place.offset)).await?.ok_or(SingleError::Unsupported)?;
-        if was_dead { Ok(()) } else { Err(SingleError::Settled) }
+        let mut marker = self.open(admin, owner, false).await?.marker;
+        match marker.settle(&self.partition(), &Settlement::Discard(self.place.offset)).await? {
+            Some(Settled::Done) => Ok(()),
+            Some(Settled::Repeated(_)) => Err(SingleError::Settled),
+            Some(Settled::Full) => Err(LetterError::Full.into()),
+            None => Err(SingleError::Unsupported),
+        }
+    }
+
+    /// A run for this letter, which must be dead.
+    async fn open<'b>(
+        &'b self,
+        admin: &'b Admin,
+        owner: Owner<'b>,
+        at_least_once: bool,
+    ) -> Result<Redrive<'b>, SingleError> {
+        let options = Options { max_batch_bytes: self.max_batch_bytes, at_least_once, ..Options::default() };
+        let redrive = Box::pin(Redrive::new(admin, self.topic, owner, options)).await?;
+        if redrive.settled.is_settled(&self.partition(), self.place.offset) {
+            Err(SingleError::Settled)
+        } else if !redrive.is_weir {
+            Err(SingleError::Unsupported)
+        } else {
+            Ok(redrive)
+        }
     }
 
     /// Finds a later record among the newest of the letter's partition.

@@ -13,8 +13,7 @@ pub(crate) async fn pause(visit: &Visit) -> Result<Reply, Problem> {
     let name = &find(visit).await?.name;
     let fields = html! {
         p {
-            "It keeps its position. Retention waits for it, but only for delivery.retention.hold.ms (one day by default), "
-            "and not on a disk that is nearly full."
+            "It keeps its position. Retention waits for it, until a disk is nearly full."
         }
     };
     let plan = Plan::new((), Command::new("delivery pause").word(name));

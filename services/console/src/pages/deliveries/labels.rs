@@ -18,6 +18,7 @@ const OPTIONS: &[(&str, &str)] = &[
     ("omit", "Omitted fields"),
     ("hash", "Hashed fields"),
     ("hash-key-file", "Hash key"),
+    ("optional-masks", "Masked fields may be absent"),
     ("dead-letters", "Dead-letter topic"),
     ("to", "Bucket or folder"),
     ("interval", "Commit interval"),

@@ -12,7 +12,7 @@ use weir_delivery::api::RedriveState;
 use weir_delivery::api::letter::{Keeper, KeeperError, Retried, Standing, standing};
 use weir_protocol::records::Record;
 
-use super::{MAX_BATCH_BYTES, cells, repeats};
+use super::{AT_LEAST_ONCE, MAX_BATCH_BYTES, at_least_once_field, cells, repeats};
 use crate::link::Link;
 use crate::pages::records::ValueEditor;
 use crate::problem::Problem;
@@ -91,7 +91,7 @@ fn facts(visit: &Visit, single: &Single<'_>) -> Html {
 }
 
 fn no_copy() -> Html {
-    html! { p.muted { "The letter has no copy of its record. A retry reads the original, if its topic still has it." } }
+    html! { p.muted { "The letter shows no copy of its record. A retry sends the original, if that is still stored." } }
 }
 
 fn has_copy(letter: &Single<'_>) -> bool {
@@ -136,7 +136,9 @@ pub(crate) async fn retry(visit: &Visit) -> Result<Reply, Problem> {
     let editor = ValueEditor::of(visit, topic, &letter.record).await;
     let elsewhere = visit.record_link(letter.topic, letter.place.partition, letter.place.offset);
     let elsewhere = elsewhere.join("again").with("to", letter.topic);
-    let is_checked = letter.record.key.is_some() && !matches!(keeper, Keeper::Bookmark(Owner::Queue(_)));
+    let is_of_queue = matches!(keeper, Keeper::Bookmark(Owner::Queue(_)));
+    let is_encrypted = Letter::of(&letter.record).is_some_and(|it| it.is_encrypted());
+    let is_checked = (letter.record.key.is_some() || is_encrypted) && !is_of_queue;
     let fields = html! {
         (facts(visit, letter))
         @match keeper {
@@ -145,7 +147,12 @@ pub(crate) async fn retry(visit: &Visit) -> Result<Reply, Problem> {
                 span { "To the topic" }
                 input name="to" value=(text::plain(topic)) readonly;
                 small {
-                    "Every group that reads it gets the record. "
+                    @if is_of_queue {
+                        "The queue alone gets the original. A corrected record, or one whose original is gone, is appended, and "
+                        "every reader gets it. "
+                    } @else {
+                        "Every group that reads it gets the record. "
+                    }
                     a href=(elsewhere) { "Write a copy to another topic" }
                 }
             },
@@ -156,18 +163,19 @@ pub(crate) async fn retry(visit: &Visit) -> Result<Reply, Problem> {
                 .hint("That can take the key back to an older state. A mirror and a keyed index never get such a record.")
                 .checkbox())
         }
+        @if matches!(keeper, Keeper::Bookmark(_)) { (at_least_once_field(visit)) }
     };
     let correction = editor.correction(visit).await;
     let warning = match keeper {
-        Keeper::Bookmark(_) => repeats(visit, &[topic]).await,
-        Keeper::Delivery(_) => None,
+        Keeper::Bookmark(_) if !is_of_queue || matches!(correction, Ok((Some(_), _))) => repeats(visit, &[topic]).await,
+        _ => None,
     };
     let plan = check_dead(state).and(correction).and_then(|it| plan_retry(visit, letter, keeper, it, warning));
     let back = list(visit, letter, keeper);
     let form = Form { page: page(visit, "Retry the letter", letter, keeper), fields, back: back.clone() };
     let send = |retry: Retry| async move {
         let retried = keeper.retry(&visit.admin(), letter, &retry, PATIENCE).await?;
-        if let Retried::Written(partition) = &retried {
+        if let Retried::Revived(partition) | Retried::Appended(partition) = &retried {
             visit
                 .caller
                 .note_change(&format!("retried dead letter {} of topic {} to {partition}", letter.place, letter.topic));
@@ -201,9 +209,13 @@ fn plan_retry(
     if includes_superseded {
         command = command.flag("include-superseded");
     }
+    let at_least_once = visit.field(AT_LEAST_ONCE).is_some();
+    if at_least_once {
+        command = command.flag(AT_LEAST_ONCE);
+    }
     let change = if correction.is_some() { "With the corrected value." } else { "Unedited." };
     let preview = html! { p.muted { (change) " The letter will be marked, so no later redrive sends it again." } };
-    let plan = Plan::new(Retry { correction, includes_superseded }, command).preview(preview);
+    let plan = Plan::new(Retry { correction, includes_superseded, at_least_once }, command).preview(preview);
     let warnings = Vec::from_iter(warning.into_iter().chain(loss));
     Ok(if warnings.is_empty() { plan } else { plan.destroys(warnings.join(" ")) })
 }
@@ -211,7 +223,8 @@ fn plan_retry(
 fn outcome(retried: &Retried, list: &Link) -> Html {
     let back = html! { a href=(list) { "See the dead letters" } };
     let (redrive, notes, new_letter) = match retried {
-        Retried::Written(partition) => {
+        Retried::Revived(_) => return parts::notice(Tone::Good, "The queue has the record again.", back),
+        Retried::Appended(partition) => {
             return parts::notice(Tone::Good, &format!("The record is in {partition} again."), back);
         }
         Retried::Ordered { redrive, notes, new_letter } => (redrive, notes, new_letter),

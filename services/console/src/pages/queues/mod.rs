@@ -14,6 +14,7 @@ pub(crate) mod overview;
 pub(crate) mod redrive;
 
 use hyper::StatusCode;
+use maud::Html;
 use weir_admin::finding::some;
 use weir_admin::queues::copies::{self, CopyError};
 use weir_admin::queues::dead_letters::{self, LetterError, Owner, Unsettled};
@@ -25,12 +26,15 @@ use weir_private::groups::{Group, QueueCounts};
 
 use super::groups::lookup::{self, Found};
 use crate::problem::Problem;
+use crate::ui::Field;
 use crate::visit::Visit;
 
 /// The size to which the parts of a record are cut for a preview.
 const CUT_BYTES: u32 = 16 << 10;
 /// The largest batch that is unpacked for a retry or a redrive. The commands take larger ones.
 const MAX_BATCH_BYTES: usize = 8 << 20;
+
+const AT_LEAST_ONCE: &str = "at-least-once";
 
 /// The share group that the path names.
 async fn find(visit: &Visit) -> Result<Found, Problem> {
@@ -79,18 +83,24 @@ async fn repeats(visit: &Visit, topics: &[&str]) -> Option<String> {
     (!names.is_empty()).then(|| format!("Also send the records through the {subject} {}. {effect}.", some(&names)))
 }
 
+fn at_least_once_field(visit: &Visit) -> Html {
+    Field::new(visit, AT_LEAST_ONCE, "At least once")
+        .hint("Append records without a transaction. An interruption can then append them twice.")
+        .checkbox()
+}
+
 impl From<LetterError> for Problem {
     fn from(error: LetterError) -> Self {
         match error {
             LetterError::Failed(failed) => failed.into(),
             LetterError::Position(error) => error.into(),
             LetterError::Copy(error) => error.into(),
-            LetterError::InDoubt(doubt) => Self::new(
-                StatusCode::CONFLICT,
-                format_args!("{doubt}. Decide under “Letters in doubt” in the form “Redrive”."),
+            LetterError::NoTransaction(_) => Self::new(
+                StatusCode::FORBIDDEN,
+                format_args!("{error}. Grant those rights, or choose “At least once”."),
             ),
-            LetterError::Busy(_) | LetterError::Stale => Self::new(StatusCode::CONFLICT, error),
-            LetterError::TooFar => Self::input(error),
+            LetterError::TakenOver => Self::new(StatusCode::CONFLICT, error),
+            LetterError::OfDelivery { .. } | LetterError::Full => Self::input(error),
             LetterError::Shortened(_) => Self::coded(None, error),
         }
     }

@@ -132,7 +132,7 @@ impl Session {
         let change = async {
             let (set, unset) = old_parent.options.change_of_child(&old.options, &alter.set, &alter.unset);
             let (mut new, options) = self.altered(old, &set, &unset)?;
-            let settings = Settings::parse(&old.name, &old.topic, &options).map_err(invalid)?;
+            let settings = self.keyed_settings(&mut new, &options).await?;
             let is_replaced =
                 |name: &&str| matches!(*name, "filter" | "keep-rows") && options.all(name) != old.options.all(name);
             if let Some(name) = old_parent.options.own_restrictions(&old.options).into_iter().find(is_replaced) {
@@ -172,7 +172,7 @@ impl Session {
         options: &Options,
     ) -> Result<Vec<String>, Refused> {
         new.definition.topic = options.globs().join(",");
-        let settings = Settings::parse(&new.definition.name, &new.definition.topic, options).map_err(invalid)?;
+        let settings = self.keyed_settings(&mut new.definition, options).await?;
         new.definition.seal(&*self.node.host, options).map_err(invalid)?;
         targets::check(&self.node, &new.definition, &settings).await.map_err(invalid)?;
         let eligible = eligible_topics(&self.node, &Definition::all(&self.node.state)?).await?;
@@ -210,7 +210,7 @@ impl Session {
  new.definition.name
             ));
         }
-        notes.extend(self.check_masks(old, &new.definition, &settings, &topics).await?);
+        notes.extend(self.check_masks(old, &mut new.definition, &settings, &topics).await?);
         Ok(notes)
     }
 }

@@ -21,7 +21,7 @@ use crate::service::board::Board;
 use crate::service::commands::{Session, invalid, overtaken};
 use crate::service::define::{insert, writers};
 use crate::service::{identity, standby, topic};
-use crate::settings::{Settings, Start};
+use crate::settings::Start;
 use crate::source::ends_with_letters;
 
 /// Interval at which the topics are listed, while there is a pattern.
@@ -155,7 +155,6 @@ impl Session {
         let parent = &pattern.definition;
         let name = pattern.child_name(topic);
         let options = parent.open(&*self.node.host)?.of_child(topic);
-        let settings = Settings::parse(&name, topic, &options).map_err(invalid)?;
         self.need(Operation::Read, topic)?;
         let known = self.node.state.scan::<Definition>(DEFINITIONS)?;
         match known.iter().find(|(_, other)| other.name == name) {
@@ -164,10 +163,13 @@ impl Session {
             None => {}
         }
         let mut child = Definition::new(name, topic.to_owned(), parent.owner.clone(), now_ms());
+        parent.generated_hash_key().into_iter().for_each(|key| child.set_generated_hash_key(key));
+        let settings = child.settings_with(&options).map_err(invalid)?;
         child.is_paused = parent.is_paused || pattern.guarded.contains(topic);
         self.fix_start(&mut child, Start::Beginning).await?;
         self.check_for_letters(&child).await?;
         self.complete(&mut child, &options, &settings).await?;
+        crate::files::continue_earlier(&self.node, &mut child, &settings).await?;
         let siblings = known.iter().map(|(_, other)| other).filter(|other| pattern.children.contains_key(&other.topic));
         let size_bytes = |definition: &Definition| serde_json::to_vec(definition).map_or(0, |json| json.len());
         if siblings.chain([&child]).map(size_bytes).sum::<usize>() > MAX_CHILDREN_BYTES {

@@ -200,6 +200,8 @@ static OTHERS: &[Figure] = &[
     less_is_better("waiting.beside.p50", "  behind the records that wait", "ms").against("waiting.none.p50"),
     less_is_better("waiting.none.p99", "1,000 records/s through a queue: end to end p99", "ms"),
     less_is_better("waiting.beside.p99", "  behind the records that wait", "ms").against("waiting.none.p99"),
+    less_is_better("redrive.seconds", "a redrive of a million dead letters", "s"),
+    less_is_better("redrive.memory", "  memory of the broker", "MB"),
     more_is_better("search.text", "a search for a text in 1 KiB records, for each core of the broker", MB_PER_SECOND),
     more_is_better("search.backwards", "  newest first", MB_PER_SECOND),
     more_is_better("search.field", "  for a field", MB_PER_SECOND),

@@ -110,6 +110,7 @@ const SCENARIOS: &[(Scenario, &str, Measure, bool)] = &[
         true,
     ),
     (Scenario::QueueWaiting, "a million records that wait for their time", queues::waiting::measure, false),
+    (Scenario::QueueRedrive, "a redrive of a million dead letters", queues::redrive::measure, false),
     (Scenario::QueueLongJob, "two workers, one with a job of ten minutes", queues::long_job::measure, false),
     (Scenario::SchemaById, "a schema by its id", web::by_id::measure, false),
     (Scenario::ManySchemas, "100,000 schemas", web::many_schemas::measure, false),

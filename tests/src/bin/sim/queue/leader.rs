@@ -10,6 +10,7 @@ use weir_coordinator::clock::Now;
 use weir_coordinator::share::{
     Acknowledgement, Batch, Content, Demand, MemberNumber, Rules, Sequence, SharePartition, State, StateRequest,
 };
+use weir_private::settlement::{Revival, Settled, Settlement};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
@@ -44,6 +45,7 @@ struct Queue {
     core: SharePartition,
     locks: Locks,
     unconfirmed: Vec<(Sequence, Applied)>,
+    revivals: Vec<(Sequence, Revival)>,
 }
 
 struct Fetch {
@@ -102,6 +104,28 @@ impl Leader {
         queue.unconfirmed.push((sequence, applied));
     }
 
+    /// The first unfinished record of its core.
+    pub(super) fn start(&self) -> Option<Offset> {
+        self.queue.as_ref().map(|queue| queue.core.progress().start)
+    }
+
+    pub(super) fn on_revive(&mut self, revival: &Revival, around: &mut Surroundings) {
+        let now = self.now(around);
+        let has_records = revival.letters.iter().all(|letter| Offset(letter.record) >= around.log.start);
+        let Some(queue) = self.queue.as_mut().filter(|_| has_records) else { return };
+        let log = if around.plants(Bug::ReviveAgain) { around.rng.random() } else { revival.log };
+        let (repeated, sequence) = match queue.core.settle(now, &Settlement::Revive(Revival { log, ..revival.clone() }))
+        {
+            (Some(Settled::Done), sequence) => (Vec::new(), sequence),
+            (Some(Settled::Repeated(letters)), sequence) => (letters, sequence),
+            (Some(Settled::Full) | None, _) => return,
+        };
+        for letter in revival.letters.iter().filter(|letter| !repeated.contains(&letter.offset)) {
+            around.history.on_revived(&mut queue.locks, letter, self.epoch == around.leader_epoch);
+        }
+        queue.revivals.push((sequence, revival.clone()));
+    }
+
     pub(super) fn on_session_end(&mut self, member: MemberNumber, around: &Surroundings) {
         let now = self.now(around);
         self.fetches.remove(&member);
@@ -132,13 +156,16 @@ impl Leader {
         let backoff_ms = if around.plants(Bug::SkipBackoff) { 0 } else { around.rules.backoff_ms };
         let rules = Rules { window, delivery_limit, backoff_ms, ..around.rules };
         let core = SharePartition::open(stored, around.log.end(), self.epoch, rules).expect("its pages can be read");
-        self.queue = Some(Queue { core, locks: Locks::default(), unconfirmed: Vec::new() });
+        self.queue = Some(Queue { core, locks: Locks::default(), unconfirmed: Vec::new(), revivals: Vec::new() });
         self.wake_fetches();
     }
 
     pub(super) fn on_tick(&mut self, around: &mut Surroundings) {
         let (now, epoch) = (self.now(around), self.epoch);
         if let Some(queue) = &mut self.queue {
+            if queue.core.progress().start < around.log.start {
+                queue.core.on_log_start(around.log.start);
+            }
             if queue.core.next_deadline_ms(now).is_some_and(|due_ms| due_ms <= now.monotonic_ms) {
                 queue.core.on_timeout(now);
                 if let Some((sequence, changes)) = queue.core.begin_write(now) {
@@ -170,13 +197,21 @@ impl Queue {
         self.core.on_written(now);
         let confirmed = self.unconfirmed.extract_if(.., |(awaited, _)| *awaited <= written);
         confirmed.for_each(|(_, applied)| around.history.on_confirmed(&applied));
+        for (_, revival) in self.revivals.extract_if(.., |(awaited, _)| *awaited <= written) {
+            around.history.on_redriven(&revival.letters);
+            if around.rng.random_bool(0.5) {
+                around.letters.settle(&revival);
+            }
+        }
         let dying: Vec<_> = self.core.dying(3).iter().map(|record| record.offset).collect();
         if dying.is_empty() {
             return;
         }
         let has_failed = now.monotonic_ms < around.letters_fail_until_ms;
         if !has_failed || around.rng.random_bool(0.1) {
-            around.history.on_dead_letters(&dying);
+            for offset in &dying {
+                around.history.on_dead_letter(*offset, around.letters.write(*offset, &around.log, now.wall_ms));
+            }
         }
         if has_failed && !around.plants(Bug::FinishWithoutLetter) {
             self.core.need_write();

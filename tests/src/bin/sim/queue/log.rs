@@ -13,6 +13,9 @@ const KEYS: u8 = 12;
 pub(super) struct Log {
     batches: Vec<Batch>,
     pub(super) records: BTreeMap<Offset, Facts>,
+    pub(super) keys: BTreeMap<Offset, u8>,
+    /// Retention has deleted the records before it.
+    pub(super) start: Offset,
 }
 
 impl Log {
@@ -25,8 +28,10 @@ impl Log {
         // The long stretches spread a few records over many pages.
         let offsets = start..start + rng.random_range(1..if kind == 0 { 1_500 } else { 8 });
         let all = (start.get()..offsets.end.get()).map(|it| Facts { offset: Offset(it), key: None, not_before_ms: 0 });
-        let mut with_key_and_time = |facts| {
-            let key = rng.random_bool(0.6).then(|| KeyHash::of(&[rng.random_range(0..KEYS)]));
+        let mut with_key_and_time = |facts: Facts| {
+            let key = rng.random_bool(0.6).then(|| rng.random_range(0..KEYS));
+            self.keys.extend(key.map(|key| (facts.offset, key)));
+            let key = key.map(|key| KeyHash::of(&[key]));
             let not_before_ms = if rng.random_bool(0.2) { wall_ms + rng.random_range(-100..1_000) } else { 0 };
             rng.random_bool(0.9).then_some(Facts { key, not_before_ms, ..facts })
         };

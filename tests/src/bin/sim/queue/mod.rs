@@ -2,7 +2,8 @@
 //!
 //! One seed decides everything. Members crash, stall and acknowledge late. The leadership moves, and the former leader goes
 //! on for a time. Messages are lost, late and repeated. The coordinator's appends are cut short, and its successor loads a
-//! compacted log that lacks what was not replicated. The dead-letter topic fails. [`rules`] has what must hold.
+//! compacted log that lacks what was not replicated. The dead-letter topic fails. Redrives overlap, and
+//! retention deletes what is finished. [`rules`] has what must hold.
 //!
 //! The partition's log is the same at every leader: the other worlds prove replication.
 
@@ -10,6 +11,7 @@ mod leader;
 mod log;
 mod member;
 mod network;
+mod redrive;
 pub(crate) mod rules;
 mod store;
 mod world;

@@ -3,6 +3,7 @@
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use weir_coordinator::share::{MemberNumber, State, StateRequest};
+use weir_private::settlement::Revival;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::share::AcknowledgeType;
@@ -23,6 +24,7 @@ pub(super) enum Event {
     Records { from: LeaderEpoch, member: MemberNumber, offsets: Vec<Offset> },
     Acknowledge { to: LeaderEpoch, member: MemberNumber, verdicts: Verdicts },
     SessionEnd(MemberNumber),
+    Revive { to: LeaderEpoch, revival: Revival },
     StateRequest { from: LeaderEpoch, id: u64, request: StateRequest },
     StateAnswer { to: LeaderEpoch, id: u64, answer: Result<State, ErrorCode> },
 }

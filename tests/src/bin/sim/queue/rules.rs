@@ -1,9 +1,10 @@
 //! The promises of a queue, checked against a history of deliveries and verdicts that is kept apart from the cores.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use weir_coordinator::clock::Now;
 use weir_coordinator::share::{Facts, KeyHash, MemberNumber, Rules};
+use weir_private::settlement::RevivedLetter;
 use weir_protocol::ids::Offset;
 use weir_protocol::share::AcknowledgeType;
 
@@ -14,7 +15,7 @@ use super::world::Outcome;
 /// A promise. A current leader is one without a successor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rule {
-    /// In the end, every record was accepted by its holder or has a dead letter. Nothing else was delivered.
+    /// In the end, every record was accepted by its holder or has a dead letter, also after its redrive. Nothing else was delivered.
     NothingIsLost,
     /// One core gives a record to one member at a time, and takes verdicts on it only from that member.
     OneHolder,
@@ -30,10 +31,12 @@ pub(crate) enum Rule {
     DeliveriesAreLimited,
     /// A fetch does not sleep while it could read.
     FetchesWake,
+    /// A current leader does not revive a letter whose redrive was confirmed.
+    RedrivenOnce,
 }
 
-/// The verdicts that a core has applied, each with the number of the delivery that it has ended, or 0.
-pub(super) type Applied = Vec<(Offset, AcknowledgeType, i16)>;
+/// The verdicts that a core has applied, each with the number of the delivery that it has ended, or 0, and the life.
+pub(super) type Applied = Vec<(Offset, AcknowledgeType, i16, u32)>;
 
 /// The deliveries of one core.
 #[derive(Default)]
@@ -42,6 +45,8 @@ pub(super) struct Locks {
     held: BTreeMap<Offset, (MemberNumber, i64)>,
     /// The number of each record's last delivery.
     deliveries: BTreeMap<Offset, i16>,
+    /// The records that it was asked to revive since their last delivery.
+    revived: BTreeSet<Offset>,
     /// The end of each released record's back-off, on the wall clock.
     rests_until_ms: BTreeMap<Offset, i64>,
 }
@@ -65,6 +70,11 @@ struct Fate {
     is_final: bool,
     /// The last delivery whose release was confirmed.
     released: i16,
+    /// The number of its revivals.
+    life: u32,
+    /// The number of dead letters before its last end, and the least number that its confirmed redrives demand.
+    ended_after: i64,
+    must_end_after: i64,
 }
 
 pub(super) struct History {
@@ -74,6 +84,8 @@ pub(super) struct History {
     fates: BTreeMap<Offset, Fate>,
     /// The offsets of each key, and the highest of them that was delivered.
     keys: BTreeMap<KeyHash, (Vec<Offset>, Offset)>,
+    /// The letters whose redrive was confirmed.
+    redriven: BTreeSet<i64>,
     pub(super) outcome: Outcome,
     /// The first breach of a rule.
     pub(super) breach: Option<String>,
@@ -81,7 +93,15 @@ pub(super) struct History {
 
 impl History {
     pub(super) fn new(rules: Rules, only: Option<Rule>) -> Self {
-        Self { rules, only, fates: BTreeMap::new(), keys: BTreeMap::new(), outcome: Outcome::default(), breach: None }
+        Self {
+            rules,
+            only,
+            fates: BTreeMap::new(),
+            keys: BTreeMap::new(),
+            redriven: BTreeSet::new(),
+            outcome: Outcome::default(),
+            breach: None,
+        }
     }
 
     pub(super) fn check(&mut self, rule: Rule, holds: bool, text: impl FnOnce() -> String) {
@@ -119,7 +139,8 @@ impl History {
         self.check(Rule::OneHolder, other.is_none(), || format!("{member:?} gets {offset}, which {other:?} holds"));
         self.check(Rule::WindowHolds, locks.held.len() <= rules.window, || format!("{} are held", locks.held.len()));
 
-        let follows = locks.deliveries.insert(offset, count).is_none_or(|last| count == last + 1);
+        let begins_again = locks.revived.remove(&offset) && count == 1;
+        let follows = locks.deliveries.insert(offset, count).is_none_or(|last| count == last + 1) || begins_again;
         let is_counted = follows && count <= rules.delivery_limit.into() && !(is_current && count <= fate.released);
         self.check(Rule::DeliveriesAreLimited, is_counted, || format!("{offset} has the delivery count {count}"));
 
@@ -140,7 +161,7 @@ impl History {
         let (highest, previous) = (*highest, offsets.iter().copied().rfind(|it| *it < offset));
         let is_first = previous.is_none_or(|previous| self.fate(previous).has_ended);
         self.check(Rule::OrderByKey, is_first, || format!("{offset} is delivered before the end of {previous:?}"));
-        let is_last = !is_current || highest == offset;
+        let is_last = !is_current || highest == offset || self.fate(offset).life > 0;
         self.check(Rule::OrderByKey, is_last, || format!("{offset} is delivered after {highest}"));
     }
 
@@ -154,24 +175,31 @@ impl History {
     ) -> Applied {
         locks.end_expired(now);
         let apply = |&(offset, verdict)| {
-            let Some((holder, _)) = locks.held.remove(&offset) else { return (offset, verdict, 0) };
+            let life = self.fate(offset).life;
+            let Some((holder, _)) = locks.held.remove(&offset) else {
+                // The verdict may be on an earlier life.
+                return (offset, verdict, 0, if life == 0 { 0 } else { u32::MAX });
+            };
             self.check(Rule::OneHolder, holder == member, || format!("{member:?} ends {offset} for {holder:?}"));
             let (count, Rules { lock_ms, backoff_ms, max_backoff_ms, .. }) = (locks.deliveries[&offset], self.rules);
             let rest_ms = (backoff_ms << (count - 1)).min(max_backoff_ms);
             match verdict {
-                AcknowledgeType::Accept => self.fate(offset).has_ended = true,
+                AcknowledgeType::Accept => self.on_ended(offset),
                 AcknowledgeType::Release => _ = locks.rests_until_ms.insert(offset, now.wall_ms + rest_ms),
                 AcknowledgeType::Renew => _ = locks.held.insert(offset, (member, now.monotonic_ms + lock_ms)),
                 AcknowledgeType::Reject | AcknowledgeType::Gap => {}
             }
-            (offset, verdict, count)
+            (offset, verdict, count, life)
         };
         verdicts.iter().map(apply).collect()
     }
 
     pub(super) fn on_confirmed(&mut self, applied: &Applied) {
-        for &(offset, verdict, count) in applied {
+        for &(offset, verdict, count, life) in applied {
             let fate = self.fate(offset);
+            if life != fate.life {
+                continue;
+            }
             fate.is_final |= matches!(verdict, AcknowledgeType::Accept | AcknowledgeType::Reject);
             if verdict == AcknowledgeType::Release {
                 fate.released = fate.released.max(count);
@@ -179,14 +207,42 @@ impl History {
         }
     }
 
-    pub(super) fn on_dead_letters(&mut self, offsets: &[Offset]) {
-        self.outcome.dead_letters += offsets.len() as u64;
-        offsets.iter().for_each(|offset| self.fate(*offset).has_ended = true);
+    fn on_ended(&mut self, offset: Offset) {
+        let ended_after = self.outcome.dead_letters as i64;
+        let fate = self.fate(offset);
+        *fate = Fate { has_ended: true, ended_after, ..*fate };
+    }
+
+    pub(super) fn on_dead_letter(&mut self, offset: Offset, letter: i64) {
+        self.on_ended(offset);
+        self.outcome.dead_letters = letter as u64 + 1;
+    }
+
+    /// A core has taken a letter as new.
+    pub(super) fn on_revived(&mut self, locks: &mut Locks, letter: &RevivedLetter, is_current: bool) {
+        let is_again = is_current && self.redriven.contains(&letter.offset);
+        self.check(Rule::RedrivenOnce, !is_again, || format!("{letter:?} is revived again"));
+        let offset = Offset(letter.record);
+        locks.revived.insert(offset);
+        locks.rests_until_ms.remove(&offset);
+        let fate = self.fate(offset);
+        *fate = Fate { is_final: false, released: 0, life: fate.life + 1, ..*fate };
+    }
+
+    pub(super) fn on_redriven(&mut self, letters: &[RevivedLetter]) {
+        for letter in letters {
+            self.outcome.redriven += u64::from(self.redriven.insert(letter.offset));
+            let fate = self.fate(Offset(letter.record));
+            fate.must_end_after = fate.must_end_after.max(letter.offset + 1);
+        }
     }
 
     /// Checks the records of the log once the group has finished.
     pub(super) fn on_finished(&mut self, mut records: impl Iterator<Item = Offset>) {
-        let lost = records.find(|offset| !self.fate(*offset).has_ended);
+        let lost = records.find(|offset| {
+            let fate = self.fate(*offset);
+            !fate.has_ended || fate.ended_after < fate.must_end_after
+        });
         self.check(Rule::NothingIsLost, lost.is_none(), || format!("{lost:?} is neither accepted nor dead"));
     }
 }

@@ -12,6 +12,7 @@ use super::leader::{Leader, MAX_SKEW_MS};
 use super::log::Log;
 use super::member::Member;
 use super::network::{Event, Network};
+use super::redrive::Letters;
 use super::rules::{History, Rule};
 use super::store::Store;
 use crate::coordination::clock::WALL_MS;
@@ -29,6 +30,7 @@ pub(crate) struct Outcome {
     pub(super) records: u64,
     pub(super) deliveries: u64,
     pub(super) dead_letters: u64,
+    pub(super) redriven: u64,
 }
 
 impl Outcome {
@@ -37,13 +39,17 @@ impl Outcome {
         self.records += other.records;
         self.deliveries += other.deliveries;
         self.dead_letters += other.dead_letters;
+        self.redriven += other.redriven;
     }
 }
 
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { faults, records, deliveries, dead_letters } = self;
-        write!(f, "{faults} faults, {records} records in queues, {deliveries} deliveries, {dead_letters} dead letters")
+        let Self { faults, records, deliveries, dead_letters, redriven } = self;
+        write!(
+            f,
+            "{faults} faults, {records} records in queues, {deliveries} deliveries, {dead_letters} dead letters, {redriven} redriven"
+        )
     }
 }
 
@@ -52,6 +58,7 @@ pub(super) struct Surroundings {
     pub(super) rng: SmallRng,
     pub(super) network: Network,
     pub(super) log: Log,
+    pub(super) letters: Letters,
     pub(super) rules: Rules,
     /// The epoch of the current leader.
     pub(super) leader_epoch: LeaderEpoch,
@@ -84,15 +91,17 @@ enum Fault {
     CloseQueue,
     ChangeCoordinator,
     FailDeadLetters,
+    ApplyRetention,
 }
 
-const FAULTS: [Fault; 6] = [
+const FAULTS: [Fault; 7] = [
     Fault::CrashMember,
     Fault::StallMember,
     Fault::ChangeLeader,
     Fault::CloseQueue,
     Fault::ChangeCoordinator,
     Fault::FailDeadLetters,
+    Fault::ApplyRetention,
 ];
 
 struct World {
@@ -139,6 +148,7 @@ impl World {
             around: Surroundings {
                 network: Network::new(SmallRng::from_rng(&mut rng)),
                 log: Log::default(),
+                letters: Letters::default(),
                 leader_epoch: LeaderEpoch(0),
                 letters_fail_until_ms: 0,
                 history: History::new(rules, bug.and_then(Bug::queue_rule)),
@@ -167,7 +177,9 @@ impl World {
     }
 
     fn has_finished(&self) -> bool {
-        self.store.progress().lag(self.around.log.end()) == Some(0)
+        let is_quiet =
+            self.leaders.iter().all(|leader| leader.start().is_none_or(|start| start >= self.around.log.end()));
+        is_quiet && self.store.progress().lag(self.around.log.end()) == Some(0)
     }
 
     fn handle(&mut self, event: Event) {
@@ -191,6 +203,7 @@ impl World {
                     member.on_records(from, offsets, around);
                 }
             }
+            Event::Revive { to, revival } => leaders.filter(named(to)).for_each(|it| it.on_revive(&revival, around)),
             Event::SessionEnd(member) => {
                 self.gone.insert(member);
                 leaders.for_each(|leader| leader.on_session_end(member, around));
@@ -212,6 +225,10 @@ impl World {
             self.cause(fault);
         } else if self.around.rng.random_bool(0.08) {
             self.produce();
+        } else if self.around.rng.random_bool(0.03)
+            && let Some(revival) = self.around.letters.revival(&self.around.log, &mut self.around.rng)
+        {
+            self.around.network.send(Event::Revive { to: self.around.leader_epoch, revival });
         }
         let around = &mut self.around;
         self.leaders.retain(|leader| leader.ends_ms > now_ms);
@@ -250,6 +267,11 @@ impl World {
             Fault::CloseQueue => leader.close(),
             Fault::ChangeCoordinator => self.store.change_coordinator(around),
             Fault::FailDeadLetters => around.letters_fail_until_ms = until_ms,
+            Fault::ApplyRetention => {
+                let held = self.leaders.iter().filter_map(Leader::start).fold(self.store.progress().start, Ord::min);
+                let start = if around.plants(Bug::ExpireUnfinished) { around.log.end() } else { held };
+                around.log.start = around.log.start.max(start);
+            }
         }
     }
 

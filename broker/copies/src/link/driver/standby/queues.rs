@@ -1,7 +1,7 @@
 //! Copies share groups: their settings, and each unfinished record with its attempts and its delay.
 //!
 //! No record counts as finished here unless the copy has it, and has the queue's dead letters. No dead letter counts as
-//! settled unless the copy has its redriven record. The coordinator refuses the states
+//! settled unless the copy has its redriven record, and a state of its queue that was read later. The coordinator refuses the states
 //! of a group that is in use here ([`SHARE_STATES_TAG`]).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,6 +40,8 @@ type Settings = BTreeMap<String, String>;
 /// The chosen share groups of the source.
 #[derive(Default)]
 pub(super) struct SourceQueues {
+    /// Also of those that could not be read.
+    names: BTreeSet<String>,
     queues: Vec<Queue>,
     outcome: Outcome,
 }
@@ -80,14 +82,19 @@ impl SourceQueues {
             }
             return all;
         }
-        let reads = Vec::from_iter(listed.keys().map(|name| read_queue(client, name)));
-        let queues: Vec<_> = stream::iter(reads).buffered(PARALLEL_QUEUES).collect().await;
-        for (name, queue) in listed.keys().zip(queues) {
-            match queue {
-                Ok(queue) => all.queues.push(queue),
-                Err(obstacle) => obstacle.note(name, &mut all.outcome),
+        let (bookmarks, others): (Vec<_>, Vec<_>) = listed.keys().partition(|name| name.ends_with(BOOKMARK_SUFFIX));
+        for names in [bookmarks, others] {
+            let reads = Vec::from_iter(names.iter().map(|name| read_queue(client, name)));
+            let queues: Vec<_> = stream::iter(reads).buffered(PARALLEL_QUEUES).collect().await;
+            for (name, queue) in names.into_iter().zip(queues) {
+                match queue {
+                    Ok(queue) => all.queues.push(queue),
+                    Err(obstacle) => obstacle.note(name, &mut all.outcome),
+                }
             }
         }
+        all.queues.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+        all.names = listed.into_keys().collect();
         all
     }
 
@@ -97,7 +104,7 @@ impl SourceQueues {
     }
 
     pub(super) async fn copy(self, linked: Linked<'_>, view: &View) -> Outcome {
-        let Self { mut queues, mut outcome } = self;
+        let Self { names: mut behind, mut queues, mut outcome } = self;
         let image = linked.links.image();
         let is_whole = |topic: &str| has_all_of(&image, linked.link, view, topic);
         let has_outputs = Vec::from_iter(queues.iter().map(|queue| queue.outputs(&queues).into_iter().all(is_whole)));
@@ -105,14 +112,28 @@ impl SourceQueues {
             queue.keep_within_copy(linked, &image, view, has_outputs);
         }
         queues.retain(|queue| !queue.states.0.is_empty());
-        let stores = Vec::from_iter(queues.iter().map(|queue| queue.store(linked.here, &image)));
-        let stored: Vec<_> = stream::iter(stores).buffered(PARALLEL_QUEUES).collect().await;
-        for (queue, stored) in queues.into_iter().zip(stored) {
-            match stored {
-                Ok(()) => outcome.copied.push(queue.name),
-                // After a promotion, a queue that runs here is as it should be.
-                Err(_) if queue.is_promoted(&image) => {}
-                Err(obstacle) => obstacle.note(&queue.name, &mut outcome),
+        let (bookmarks, others): (Vec<_>, Vec<_>) =
+            queues.into_iter().partition(|it| it.name.ends_with(BOOKMARK_SUFFIX));
+        for mut queues in [others, bookmarks] {
+            for queue in &mut queues {
+                if queue.name.strip_suffix(BOOKMARK_SUFFIX).is_some_and(|owner| behind.contains(owner)) {
+                    queue.states.0.iter_mut().for_each(|(_, state)| *state = None);
+                }
+            }
+            let stores = Vec::from_iter(queues.iter().map(|queue| queue.store(linked.here, &image)));
+            let stored: Vec<_> = stream::iter(stores).buffered(PARALLEL_QUEUES).collect().await;
+            for (queue, stored) in queues.into_iter().zip(stored) {
+                match stored {
+                    Ok(()) => {
+                        if queue.states.0.iter().all(|(_, state)| state.is_some()) {
+                            behind.remove(&queue.name);
+                        }
+                        outcome.copied.push(queue.name);
+                    }
+                    // After a promotion, a queue that runs here is as it should be.
+                    Err(_) if queue.is_promoted(&image) => {}
+                    Err(obstacle) => obstacle.note(&queue.name, &mut outcome),
+                }
             }
         }
         outcome

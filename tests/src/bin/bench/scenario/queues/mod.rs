@@ -1,7 +1,8 @@
-//! Share groups: their throughput, many slow consumers, the first record and a failover, records that wait, and a long job.
+//! Share groups: their throughput, many slow consumers, the first record and a failover, records that wait, a redrive, and a long job.
 
 pub(super) mod failover;
 pub(super) mod long_job;
+pub(super) mod redrive;
 pub(super) mod slow_consumers;
 pub(super) mod throughput;
 pub(super) mod waiting;

@@ -20,12 +20,19 @@ use crate::crossings::stage::{SHORT_LIVED, Stage, require};
 
 const LETTERS: usize = 6;
 
-/// Discards the first letter, and retries others before and during a redrive. The queue must get each of the others once.
+/// Discards the first letter, and retries others before and during a redrive. The queue must get each of the others once,
+/// and a second queue, a consumer group and a delivery no record twice.
 pub(super) fn of_queue(stage: &Stage, random: &mut StdRng) -> Outcome {
     let queue = format!("{SHORT_LIVED}{}", random.random::<u32>());
     stage.insist(&create_line(stage, &queue))?;
+    let other = format!("{queue}-other");
+    stage.insist(&format!("queue create {other} --topic {queue} --no-dead-letters"))?;
+    let jobs = Partition::new(&stage.bootstrap(), &queue, 0);
     let letters = Partition::new(&stage.bootstrap(), &format!("dlq.{queue}"), 0);
+    fill(&jobs, &queue)?;
+    stage.insist(&format!("queue purge {queue} --yes"))?;
     fill(&letters, &queue)?;
+    let before = sorted_values(&jobs)?;
 
     settle(stage, random, &format!("discard 0 --queue {queue} --yes"))?;
     settle(stage, random, &format!("retry 1 --queue {queue}"))?;
@@ -36,9 +43,16 @@ pub(super) fn of_queue(stage: &Stage, random: &mut StdRng) -> Outcome {
     drop(overlapping);
     stage.insist(&redrive)?;
 
-    let expected = sorted_values(&letters, 1)?;
-    let sent = sorted_values(&Partition::new(&stage.bootstrap(), &queue, 0), 0)?;
-    require(sent == expected, || format!("queue {queue} has got {sent:?} instead of {expected:?}"))?;
+    // A doubled batch of letters has one for the first record too.
+    let revived = LETTERS - usize::from(sorted_values(&letters)?.len() == LETTERS);
+    for (queue, expected) in [(&queue, revived), (&other, before.len())] {
+        let waiting = stage.insist_and_read(&format!("queue peek {queue} --max 99"))?.matches("-0 at ").count();
+        require(waiting == expected, || format!("queue {queue} has {waiting} records instead of {expected}"))?;
+    }
+    // Groups and deliveries read the log.
+    let after = sorted_values(&jobs)?;
+    require(after == before, || format!("topic {queue} has {after:?} instead of {before:?}"))?;
+    stage.insist(&delete_queue(&other))?;
     stage.insist(&delete_queue(&queue))?;
     Ok(Effect::Taken)
 }
@@ -52,7 +66,7 @@ pub(super) fn settle(stage: &Stage, random: &mut StdRng, words: &str) -> io::Res
         .map(drop)
 }
 
-/// Writes letters as a broker does. A repeated request may double them.
+/// Writes letters as a broker does. They also serve as their records. A repeated request may double them.
 fn fill(letters: &Partition, queue: &str) -> io::Result<()> {
     let mut batch = BatchBuilder::new(Codec::None);
     for number in (0..LETTERS).map(|number| number.to_string()) {
@@ -63,9 +77,8 @@ fn fill(letters: &Partition, queue: &str) -> io::Result<()> {
     letters.append(&batch.build().map_err(io::Error::other)?.freeze()).map(drop)
 }
 
-fn sorted_values(partition: &Partition, from: i64) -> io::Result<Vec<Bytes>> {
-    let records = try_until(PATIENCE, || partition.read())?.into_iter();
-    let mut values = Vec::from_iter(records.filter(|it| it.offset >= from).filter_map(|it| it.value));
+fn sorted_values(partition: &Partition) -> io::Result<Vec<Bytes>> {
+    let mut values = Vec::from_iter(try_until(PATIENCE, || partition.read())?.into_iter().filter_map(|it| it.value));
     values.sort();
     Ok(values)
 }

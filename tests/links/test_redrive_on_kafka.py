@@ -1,4 +1,4 @@
-"""Redrives on Apache Kafka, which stores no shipments."""
+"""Redrives on Apache Kafka, which are ordinary transactions."""
 
 import os
 
@@ -6,7 +6,8 @@ import pytest
 from apache import Kafka, running
 from gate import Gate, killed, stalled
 
-PRODUCE, OFFSET_COMMIT, ALTER_SHARE_OFFSETS = 0, 8, 91
+PRODUCE, END_TXN, ALTER_SHARE_OFFSETS = 0, 26, 91
+MOMENTS = [[PRODUCE], [END_TXN], [END_TXN, ALTER_SHARE_OFFSETS]]
 SHARE_STATE = {f"share.coordinator.state.topic.{key}": 1 for key in ("replication.factor", "min.isr", "num.partitions")}
 
 
@@ -28,7 +29,7 @@ def sent(cluster, topic):
     return cluster.weir("consume", topic, "--from", "earliest", "-e").split()
 
 
-def test_an_ordinary_or_refused_redrive_leaves_no_doubt(cluster):
+def test_an_ordinary_or_refused_redrive_sends_each_letter_once(cluster):
     values = ["a", "b", os.urandom(1000).hex(), "d"]
     topic, redrive = with_letters(cluster, values)
     cluster.weir("config", "set", "topic", topic, "max.message.bytes=500")
@@ -38,17 +39,15 @@ def test_an_ordinary_or_refused_redrive_leaves_no_doubt(cluster):
     assert [cluster.json(*redrive)["sent"] for _ in range(2)] == [2, 0] and sent(cluster, topic) == values
 
 
-@pytest.mark.parametrize(("decision", "expected"), [("send", "ababc"), ("discard", "abc")])
-def test_the_letters_of_a_killed_redrive_wait_for_a_decision(cluster, decision, expected):
+@pytest.mark.parametrize("moment", MOMENTS)
+def test_a_killed_redrive_is_completed(cluster, moment):
     topic, redrive = with_letters(cluster, "abc")
-    with killed(cluster, [PRODUCE, ALTER_SHARE_OFFSETS], " ".join(redrive) + " --max 2"):
-        told = cluster.weir(*redrive, check=False).stderr
-        assert sent(cluster, topic) == ["a", "b"] and "at 0 to 1: these brokers can neither stop" in told
-        cluster.weir(*redrive, "--in-doubt", decision)
-        assert cluster.json(*redrive)["sent"] == 0 and sent(cluster, topic) == list(expected)
+    with killed(cluster, moment, " ".join(redrive) + " --max 2"):
+        cluster.weir(*redrive)
+    assert cluster.json(*redrive)["sent"] == 0 and sent(cluster, topic) == list("abc")
 
 
-@pytest.mark.parametrize("moment", [[ALTER_SHARE_OFFSETS], [OFFSET_COMMIT], [OFFSET_COMMIT, ALTER_SHARE_OFFSETS], [PRODUCE]])
+@pytest.mark.parametrize("moment", MOMENTS)
 def test_one_of_two_overlapping_redrives_sends(cluster, moment):
     topic, redrive = with_letters(cluster, "ab")
     with stalled(cluster, moment, *redrive):
