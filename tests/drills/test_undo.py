@@ -293,7 +293,11 @@ def test_compaction_waits_while_its_change_can_be_undone(cluster, tool):
     eventually(lambda: cluster.read(witness) == written[-1:])
 
     assert cluster.read(topic) == written
+    assert "can still be undone" in cluster.attempt("topic", "clean", topic, "--wait")[1]
     cluster.weir("topic", "restore", topic)
+    cluster.settle()
+    # A second one must not undo the first.
+    cluster.attempt("topic", "restore", topic)
     assert cluster.read(topic) == written
     assert "cleanup.policy  delete" in cluster.weir("config", "get", "topic", topic, "cleanup.policy")
 

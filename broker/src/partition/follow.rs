@@ -208,11 +208,7 @@ impl Partition {
             }
             // A replica's high watermark lags, most of all after a crash. So any of its records may have been acknowledged.
             if first < log.log_end_offset() && !self.is_copy() {
-                match self.local.logs.set_tail_aside(log, first) {
-                    Ok(None) => {}
-                    Ok(Some(path)) => tracing::info!(path = %path.display(), "records that the leader lacks are kept for undo.retention.ms, and `weir log dump` reads them"),
-                    Err(error) => tracing::warn!(partition = %self.topic_partition(), %error, "cannot keep the records that the leader lacks"),
-                }
+                self.note_set_aside(self.local.logs.set_tail_aside(log, first));
             }
             if let Some(end) = self.rewound_bucket_end(log) {
                 self.local.logs.start_over(log, to.min(end))?;
@@ -225,6 +221,18 @@ impl Partition {
             self.compare_with_bucket(Role::Follower, log);
             Ok(())
         })
+    }
+
+    pub(super) fn note_set_aside(&self, folder: std::io::Result<Option<std::path::PathBuf>>) {
+        match folder {
+            Ok(None) => {}
+            Ok(Some(path)) => {
+                tracing::info!(path = %path.display(), "records that the leader may lack are kept for undo.retention.ms, and `weir log dump` reads them")
+            }
+            Err(error) => {
+                tracing::warn!(partition = %self.topic_partition(), %error, "cannot keep the records that the leader may lack")
+            }
+        }
     }
 
     /// Has the replica start after the records in the bucket, because its leader cannot continue its log.

@@ -162,6 +162,10 @@ impl Partition {
                     let (partition, log_end, at) = (self.topic_partition(), log.log_end_offset(), pointer.end.offset);
                     if log_end > log.log_start_offset() {
                         tracing::info!(%partition, %log_end, %at, "the replica starts over after the records in the bucket");
+                        // Only within one epoch is it certain that the bucket has these records, and no others in their place.
+                        if log.latest_epoch() != Some(pointer.end.epoch) && !self.is_copy() {
+                            self.note_set_aside(self.local.logs.set_all_aside(&log));
+                        }
                     }
                     self.local.logs.start_over_with(&log, at, producers).map_err(storage_error)?;
                 }

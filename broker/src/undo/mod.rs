@@ -57,8 +57,12 @@ pub async fn run(broker: Arc<Broker>) {
         let now_ms = broker.administration.expiry_ms();
         let mut pause =
             if is_settled && broker.loaded.load(Ordering::Acquire) { interval } else { interval.min(RETRY) };
-        if image.deletion_hold(now_ms).is_none() {
-            remove_final(&broker, &image, now_ms).await;
+        let hold = image.deletion_hold(now_ms);
+        remove_final(&broker, now_ms, hold.map(|hold| hold.since_ms));
+        if hold.is_none() {
+            if image.driving_broker() == Some(broker.id()) && !image.undo().due(now_ms).is_empty() {
+                let _ = broker.administration.submit(UndoRequest::Expire(now_ms)).await;
+            }
             if let Some(until_ms) = image.undo().changes().map(|change| change.until_ms).min() {
                 pause =
                     pause.min(Duration::from_millis(until_ms.saturating_sub(now_ms).max(0).cast_unsigned()).max(RETRY));
@@ -81,13 +85,13 @@ pub async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// Makes the changes final whose time is over, and removes the folders that no change can bring back.
-async fn remove_final(broker: &Broker, image: &MetadataImage, now_ms: i64) {
-    if image.driving_broker() == Some(broker.id()) && !image.undo().due(now_ms).is_empty() {
-        let _ = broker.administration.submit(UndoRequest::Expire(now_ms)).await;
-    }
+/// Removes the folders that no change can bring back. Metadata that have stepped back know no folder from before `held_since_ms`.
+fn remove_final(broker: &Broker, now_ms: i64, held_since_ms: Option<i64>) {
     let undo_ms = broker.administration.undo_ms();
     broker.logs.remove_hidden(|folder: &HiddenFolder| {
+        if held_since_ms.is_some_and(|since_ms| folder.since_ms < since_ms) {
+            return false;
+        }
         // The present metadata are at least as new as the folder.
         let image = broker.image();
         if folder.is_tail {

@@ -26,9 +26,9 @@ use crate::image::{
     MetadataImage, SHORT_OF_DISK, STARTING_ZONES, Topic, is_balancer_note,
 };
 use crate::record::{
-    BackupsRecord, BucketPointerRecord, BucketStateRecord, ConfigResourceType, FeatureLevelRecord, MetadataRecord,
-    PartitionRecord, ProducerIdsRecord, RestoreStage, RestoredFrom, TopicLinkRecord, TopicOriginRecord, TopicRecord,
-    VisibleStartRecord,
+    BackupsRecord, BucketPointerRecord, BucketStateRecord, ConfigResourceType, FeatureLevelRecord, Loss,
+    MetadataRecord, PartitionRecord, ProducerIdsRecord, RestoreStage, RestoredFrom, TopicLinkRecord, TopicOriginRecord,
+    TopicRecord, UndoableChange, VisibleStartRecord,
 };
 
 /// Each restore skips this many leader epochs. Clients may have seen later ones than the backup has. A link knows a
@@ -215,6 +215,10 @@ fn settings(image: &MetadataImage, backup: &MetadataImage, cut_ms: i64, context:
         | MetadataRecord::BucketState(_) => false,
         _ => true,
     }));
+    // Without these, a compaction that was waiting would begin. The records that other changes hide are in no backup.
+    let retentions = backup.undo().changes().filter(|change| matches!(change.loss, Loss::Retention { .. }));
+    let renumbered = (image.undo().next_id()..).zip(retentions);
+    records.extend(renumbered.map(|(id, change)| UndoableChange { id, ..UndoableChange::clone(change) }.into()));
     let margin = PRODUCER_ID_MARGIN.saturating_mul(restores_since(image, backup).into());
     let next_producer_id = ProducerId(backup.next_producer_id().get().saturating_add(margin));
     records

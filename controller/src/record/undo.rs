@@ -14,7 +14,7 @@ use weir_private::undo::{Actor, ChangeId, GroupOffset};
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId};
 
-use super::{MetadataRecord, RecordBody, WEIR_RECORD_TYPES_START, change};
+use super::{MetadataRecord, PartitionRecord, RecordBody, WEIR_RECORD_TYPES_START, change};
 use crate::retention::Retention;
 
 /// A change that has deleted something, and that can be undone.
@@ -101,6 +101,13 @@ pub enum Loss {
     },
     /// The ACLs, credentials, access keys and quotas in the former records.
     Access,
+}
+
+impl PartitionRecord {
+    /// The replicas that had every committed record.
+    pub fn complete_replicas(&self) -> impl Iterator<Item = BrokerId> {
+        self.isr.iter().chain(self.eligible_leader_replicas.iter().chain(&self.last_known_elr).flatten()).copied()
+    }
 }
 
 impl UndoableChange {

@@ -65,6 +65,8 @@ pub enum UndoCommand {
     Revert(ChangeId, Placement),
     /// Makes a change final.
     Purge(ChangeId),
+    /// Has the hidden records of a topic removed, whichever change hides them.
+    PurgeRecords(String),
 }
 
 impl Question for UndoCommand {
@@ -126,7 +128,10 @@ pub enum Kind {
     /// Records were deleted with DeleteRecords.
     Trim,
     /// A retention was shortened, or a topic became compacted.
-    Retention,
+    Retention {
+        /// Whether the former settings had compaction.
+        was_compacted: bool,
+    },
     /// The clock of a lone broker jumped ahead.
     Clock,
     /// The offsets of a group were deleted or reset.

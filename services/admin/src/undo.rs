@@ -38,6 +38,14 @@ pub async fn purge(client: &Client, id: ChangeId) -> Result<(), Unanswered> {
     brokers::ask_any(client, &UndoCommand::Purge(id)).await.map(drop)
 }
 
+/// Makes brokers remove all deleted records of a topic that exists. Another cluster than Weir keeps none.
+pub async fn purge_records(client: &Client, topic: &str) -> Result<(), Unanswered> {
+    if brokers::is_weir(client).await.map_err(|error| Unanswered::Failed(error.into()))? {
+        brokers::ask_any(client, &UndoCommand::PurgeRecords(topic.to_owned())).await?;
+    }
+    Ok(())
+}
+
 /// Makes the changes of topics with this name final that `is_meant`. Another cluster than Weir keeps none.
 pub async fn purge_of_topic(
     client: &Client,

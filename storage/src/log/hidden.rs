@@ -13,7 +13,7 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 use super::encrypt::COPIED_PIECE_BYTES;
 use super::state::State;
 use super::{Log, StorageError};
-use crate::segment::Segment;
+use crate::segment::{Segment, SegmentFile};
 
 /// The first records of a log, which are hidden.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,6 +120,17 @@ impl Log {
         }
         let count = state.segment_index(end);
         (state.base_offset_at(count), state.sealed[..count].iter().map(|sealed| u64::from(sealed.size)).sum())
+    }
+
+    /// Gives the records of each segment a second name in `folder`.
+    pub(crate) fn link_segments(&self, folder: &Path) -> io::Result<()> {
+        let _segments = self.lock_segments()?;
+        let state = self.lock_answering()?;
+        let mut filled = (0..=state.sealed.len()).map(|index| state.view(index)).filter(|view| view.size > 0);
+        filled.try_for_each(|view| {
+            let [from, to] = [&*state.dir, folder].map(|dir| view.segment.path(dir, SegmentFile::Log));
+            std::fs::hard_link(from, to)
+        })
     }
 
     /// Copies the batches from the one that holds `offset` on into `folder`, a file for each segment.

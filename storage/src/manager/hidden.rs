@@ -78,19 +78,23 @@ impl HiddenFolder {
 
     /// Writes the note into the renamed folder, and begins to keep it. Without room for the note, the folder goes.
     pub(super) fn keep(self, shared: &Shared) {
-        let Self { topic_id, partition, since_ms, offsets, recovery_point, .. } = &self;
-        let kind = if self.is_tail { "tail" } else { "topic" };
-        let note = format!(
-            "{VERSION}\n{kind} {topic_id} {partition} {since_ms} {} {recovery_point} {}\n",
-            offsets.start, offsets.end
-        );
-        match fs::write(self.path.join(NOTE_FILE), note) {
+        match self.write_note() {
             Ok(()) => self.register(shared),
             Err(error) => {
                 tracing::warn!(path = %self.path.display(), %error, "cannot keep a deleted partition for an undo");
                 remove_soon(shared, self.path);
             }
         }
+    }
+
+    fn write_note(&self) -> io::Result<()> {
+        let Self { topic_id, partition, since_ms, offsets, recovery_point, .. } = self;
+        let kind = if self.is_tail { "tail" } else { "topic" };
+        let note = format!(
+            "{VERSION}\n{kind} {topic_id} {partition} {since_ms} {} {recovery_point} {}\n",
+            offsets.start, offsets.end
+        );
+        fs::write(self.path.join(NOTE_FILE), note)
     }
 
     fn register(self, shared: &Shared) {
@@ -238,14 +242,30 @@ impl LogManager {
 
     /// Copies the records of `log` from `offset` on into a hidden folder, if the disk has room. Returns that folder.
     pub fn set_tail_aside(&self, log: &Log, offset: Offset) -> io::Result<Option<PathBuf>> {
+        self.set_aside(log, offset, |folder| log.copy_tail(offset, folder))
+    }
+
+    /// The same for all records of a log that is about to start over. Nothing is copied.
+    pub fn set_all_aside(&self, log: &Log) -> io::Result<Option<PathBuf>> {
+        self.set_aside(log, log.log_start_offset(), |folder| log.link_segments(folder))
+    }
+
+    fn set_aside(
+        &self,
+        log: &Log,
+        offset: Offset,
+        fill: impl FnOnce(&Path) -> io::Result<()>,
+    ) -> io::Result<Option<PathBuf>> {
         let shared = &self.shared;
         let Some(directory) = shared.directory_of(log).filter(|_| !log.context().is_crowded()) else { return Ok(None) };
         let found = FoundOffsets { log_start: Some(offset), ..FoundOffsets::of(log) };
-        let folder = HiddenFolder::new(shared, directory, (log.topic_partition(), log.topic_id()), found);
+        let place = (log.topic_partition(), log.topic_id());
+        let folder = HiddenFolder { is_tail: true, ..HiddenFolder::new(shared, directory, place, found) };
         let path = folder.path.clone();
         fs::create_dir(&path)?;
-        log.copy_tail(offset, &path).inspect_err(|_| remove_soon(shared, path.clone()))?;
-        HiddenFolder { is_tail: true, ..folder }.keep(shared);
+        // Records without a note would become a stray after a crash, and outlive a purge.
+        folder.write_note().and_then(|()| fill(&path)).inspect_err(|_| remove_soon(shared, path.clone()))?;
+        folder.register(shared);
         Ok(Some(path))
     }
 }

@@ -119,6 +119,8 @@ pub enum UndoRequest {
     Revert(ChangeId, Placement),
     /// Makes a change final before its time, and the earlier ones that hide records in front of its own.
     Purge(ChangeId),
+    /// Makes all trims of a topic final, and what has expired in it so far.
+    PurgeRecords(TopicId),
     /// Makes the changes final that are due at this time.
     Expire(i64),
 }
@@ -192,6 +194,10 @@ fn records(
         &UndoRequest::Purge(id) => {
             let purged = with_parts(image, find(image, id)?);
             end(image, purged.flat_map(|change| hide::in_front_of(image, change)).chain([id]).collect())
+        }
+        &UndoRequest::PurgeRecords(topic_id) => {
+            let hiding = undo.of_topic(topic_id).filter(|change| matches!(change.loss, Loss::Records { .. }));
+            end(image, hiding.map(|change| change.id).collect())
         }
         &UndoRequest::Expire(now_ms) => end(image, undo.due(now_ms).into_iter().rev().take(MAX_EXPIRED).collect()),
     })

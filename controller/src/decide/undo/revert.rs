@@ -159,8 +159,7 @@ fn partition(image: &MetadataImage, fleet: &Fleet, former: &PartitionRecord) -> 
     let (leader, isr, last_known_elr) = if let [sole] = replicas[..] {
         (if image.is_active(sole) { sole } else { BrokerId::NONE }, vec![sole], None)
     } else {
-        let eligible = former.eligible_leader_replicas.iter().chain(&former.last_known_elr).flatten();
-        let complete = Vec::from_iter(former.isr.iter().chain(eligible).copied());
+        let complete = Vec::from_iter(former.complete_replicas());
         let known = Vec::from_iter(replicas.iter().copied().filter(|id| complete.contains(id)));
         (BrokerId::NONE, Vec::new(), Some(if known.is_empty() { replicas.clone() } else { known }))
     };

@@ -228,6 +228,9 @@ impl Cleaning {
         if !log.config().cleanup.compact {
             return Err("its cleanup.policy is not compact".to_owned());
         }
+        if log.config().defers_compaction {
+            return Err("its change to compact can still be undone: `weir undo ID --purge` makes it final".to_owned());
+        }
         if self.threads_count() == 0 {
             return Err(
                 "the log cleaner is off on this broker: set log.cleaner.enable and log.cleaner.threads".to_owned()

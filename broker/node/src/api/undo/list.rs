@@ -62,7 +62,7 @@ pub(super) async fn given_up(
 /// The records that brokers store.
 #[derive(Default)]
 struct Replicas {
-    offsets: BTreeMap<(TopicId, PartitionIndex), Vec<Range<i64>>>,
+    offsets: BTreeMap<(TopicId, PartitionIndex), Vec<(BrokerId, Range<i64>)>>,
     silent: BTreeSet<BrokerId>,
 }
 
@@ -77,7 +77,11 @@ impl Replicas {
         {
             replicas.silent.extend(stored.is_none().then_some(broker));
             for log in stored.into_iter().flat_map(|stored| stored.logs) {
-                replicas.offsets.entry((log.topic_id, PartitionIndex(log.partition))).or_default().push(log.offsets);
+                replicas
+                    .offsets
+                    .entry((log.topic_id, PartitionIndex(log.partition)))
+                    .or_default()
+                    .push((broker, log.offsets));
             }
         }
         replicas
@@ -86,22 +90,24 @@ impl Replicas {
     /// The highest start of the replicas. All take it over once that replica leads. The bucket has a start of its own.
     fn common_start(&self, image: &MetadataImage, key @ (topic_id, partition): (TopicId, PartitionIndex)) -> i64 {
         let on_disks = self.offsets.get(&key).filter(|_| image.bucket().pointer(topic_id, partition).is_none());
-        on_disks.into_iter().flatten().map(|offsets| offsets.start).max().unwrap_or(0)
+        on_disks.into_iter().flatten().map(|(_, offsets)| offsets.start).max().unwrap_or(0)
     }
 
-    /// The number of the `wanted` offsets that the fullest replica has, together with the bucket.
+    /// The number of the `wanted` offsets that the fullest replica has, together with the bucket. Only replicas that `may_lead` count.
     fn count(
         &self,
         image: &MetadataImage,
         (topic_id, partition): (TopicId, PartitionIndex),
         wanted: Range<i64>,
+        may_lead: impl Fn(BrokerId) -> bool,
     ) -> u64 {
         let within =
             |it: Range<i64>| it.end.min(wanted.end).saturating_sub(it.start.max(wanted.start)).max(0).cast_unsigned();
         let pointer = image.bucket().pointer(topic_id, partition);
         let uploaded = pointer.map_or(0..0, |pointer| pointer.start.offset.get()..pointer.end.offset.get());
         let on_disks = self.offsets.get(&(topic_id, partition)).into_iter().flatten();
-        let after_bucket = on_disks.map(|it| within(it.start.max(uploaded.end)..it.end)).max();
+        let after_bucket =
+            on_disks.filter(|(id, _)| may_lead(*id)).map(|(_, it)| within(it.start.max(uploaded.end)..it.end)).max();
         within(uploaded.clone()) + after_bucket.unwrap_or(0)
     }
 }
@@ -117,7 +123,7 @@ fn listing(image: &MetadataImage, parts: &[&UndoableChange], replicas: &Replicas
             removed_records += *removed;
             for (&index, hidden) in ranges {
                 let start = hidden.start.get().max(replicas.common_start(image, (*topic_id, index)));
-                let left = replicas.count(image, (*topic_id, index), start..hidden.end.get());
+                let left = replicas.count(image, (*topic_id, index), start..hidden.end.get(), |_| true);
                 records += left;
                 removed_records += (hidden.end - hidden.start).cast_unsigned() - left;
                 brokers.extend(image.partition(*topic_id, index).iter().flat_map(|it| it.replicas.iter().copied()));
@@ -127,14 +133,16 @@ fn listing(image: &MetadataImage, parts: &[&UndoableChange], replicas: &Replicas
     for record in &change.former {
         if let MetadataRecord::Partition(former) = record {
             let start = image.undo().visible_start(former.topic_id, former.partition).map_or(0, |it| it.offset.get());
-            records += replicas.count(image, (former.topic_id, former.partition), start..i64::MAX);
+            let complete = Vec::from_iter(former.complete_replicas().filter(|id| image.broker(*id).is_some()));
+            let may_lead = |id| complete.is_empty() || complete.contains(&id);
+            records += replicas.count(image, (former.topic_id, former.partition), start..i64::MAX, may_lead);
             brokers.extend(former.replicas.iter().copied());
         }
     }
     let (kind, skipped_ms) = match &change.loss {
         Loss::Topic { name, .. } => (Kind::Topic { is_name_taken: image.topic_id(name).is_some() }, 0),
         Loss::Records { .. } => (Kind::Trim, 0),
-        Loss::Retention { .. } => (Kind::Retention, 0),
+        Loss::Retention { before, .. } => (Kind::Retention { was_compacted: before.compacts }, 0),
         Loss::Time { skipped_ms } => (Kind::Clock, *skipped_ms),
         Loss::Offsets { group, offsets, .. } => (
             Kind::Offsets {

@@ -33,6 +33,7 @@ async fn answer(call: &PrivateCall, command: UndoCommand) -> Outcome<UndoCommand
         UndoCommand::List { id, topic } => return Ok(list::changes(call, &image, id, topic.as_deref()).await),
         UndoCommand::Revert(id, placement) => (id, UndoRequest::Revert(id, placement), "undid"),
         UndoCommand::Purge(id) => (id, UndoRequest::Purge(id), "purged"),
+        UndoCommand::PurgeRecords(topic) => return purge_records(call, &image, &topic).await,
     };
     let change = image.undo().change(id).filter(|change| may_undo(call, &image, change)).ok_or_else(|| unknown(id))?;
     if let UndoRequest::Revert(_, placement) = &request {
@@ -45,6 +46,17 @@ async fn answer(call: &PrivateCall, command: UndoCommand) -> Outcome<UndoCommand
     }
     submit(call, request).await?;
     call.access().note_change(|| format!("{done} change {id}: {}", list::describe(&image, change)));
+    Ok(Changes::default())
+}
+
+/// A user who may trim a topic could do the same with one more trim.
+async fn purge_records(call: &PrivateCall, image: &MetadataImage, topic: &str) -> Outcome<UndoCommand> {
+    call.authorise_on(Operation::Delete, Resource::Topic(topic))?;
+    let topic_id = image.topic_id(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    if image.has_undo() {
+        submit(call, UndoRequest::PurgeRecords(topic_id)).await?;
+        call.access().note_change(|| format!("purged the deleted records of topic {topic}"));
+    }
     Ok(Changes::default())
 }
 

@@ -127,7 +127,12 @@ pub(super) async fn run(admin: &Admin, arguments: Arguments, format: Format) -> 
 /// The newest change of the topic, if its undo brings all its records back. Only a deleted topic can get another name.
 async fn last_deletion(admin: &Admin, name: &str, is_renamed: bool) -> Option<Undoable> {
     let change = undo::list(admin.client(), Some(name)).await.ok()?.changes.into_iter().next()?;
-    let is_whole = change.removed_records == 0 && (change.records > Some(0) || change.kind == Kind::Retention);
+    let restores = match change.kind {
+        // The end of a compaction may be an earlier restore.
+        Kind::Retention { was_compacted } => !was_compacted,
+        _ => change.records > Some(0),
+    };
+    let is_whole = change.removed_records == 0 && restores;
     (is_whole && (!is_renamed || matches!(change.kind, Kind::Topic { .. }))).then_some(change)
 }
 

@@ -6,7 +6,6 @@ use weir_admin::log_position::LogPosition;
 use weir_admin::topics::trim::Trim;
 use weir_admin::undo;
 use weir_client::Admin;
-use weir_private::undo::Kind;
 
 use crate::admin::topic_lookup;
 use crate::connection::candidates;
@@ -30,7 +29,7 @@ pub(super) struct Arguments {
     /// Only in this partition; may be given many times.
     #[arg(long = "partition", short, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     partitions: Vec<i32>,
-    /// Remove the records at once, with those of the topic's earlier trims, so that `weir undo` cannot bring them back.
+    /// Remove the records at once, with all that the topic has hidden before, so that `weir undo` cannot bring them back.
     #[arg(long)]
     purge: bool,
     #[command(flatten)]
@@ -69,7 +68,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         }
     }
     if arguments.purge {
-        let purged = undo::purge_of_topic(admin.client(), name, |change| change.kind == Kind::Trim).await;
+        let purged = undo::purge_records(admin.client(), name).await;
         failures.extend(
             purged.err().map(|error| Undoing::failed(format!("purge the records of topic {name}"))(error).into()),
         );
