@@ -96,7 +96,7 @@ pub enum Loss {
         group: Arc<str>,
         /// Whether they were replaced, and not deleted.
         is_reset: bool,
-        /// The offsets as they were.
+        /// The offsets as they were. None once that is undone: the change then only notes that the group has its members' offsets.
         offsets: Vec<GroupOffset>,
     },
     /// The ACLs, credentials, access keys and quotas in the former records.
@@ -124,7 +124,11 @@ impl UndoableChange {
 
     /// Whether an operator can undo or purge it.
     pub fn is_listed(&self) -> bool {
-        self.part_of().is_none() && !matches!(self.loss, Loss::Returned { .. } | Loss::Outcome { .. })
+        match &self.loss {
+            Loss::Offsets { offsets, .. } => !offsets.is_empty(),
+            Loss::Returned { .. } | Loss::Outcome { .. } => false,
+            _ => self.part_of().is_none(),
+        }
     }
 
     /// For the deletion of a topic, undone or not: the name that the topic had, and the first id of later producers.

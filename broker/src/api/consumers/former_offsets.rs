@@ -3,8 +3,7 @@
 //! The request is carried out first and in its order. Its answer waits a moment for the controller.
 //!
 //! A consumer that assigns partitions to itself sends the same request as an administrator who resets a group. So a commit counts as
-//! a reset only if it has no leader epoch, which a consumer takes from the last record that it has read, and if it replaces a member's
-//! offset or is the first change of a group that has had members.
+//! a reset only if it replaces a member's offset and has no leader epoch: a consumer takes that from the last record that it has read.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -48,8 +47,9 @@ impl FormerOffsets {
     ) -> Self {
         let read = |name: &str| {
             let is_own = |loss: &Loss| matches!(loss, Loss::Offsets { group, .. } if **group == *name);
-            let has_kept = || call.image().undo().changes().rev().any(|change| is_own(&change.loss));
-            (name.to_owned(), call.node.groups.offsets_to_keep(name, is_reset, has_kept, &is_lost))
+            let is_undone =
+                || call.image().undo().changes().rfind(|it| is_own(&it.loss)).is_some_and(|it| !it.is_listed());
+            (name.to_owned(), call.node.groups.offsets_to_keep(name, is_reset, is_undone, &is_lost))
         };
         let groups = Vec::from_iter(groups.into_iter().map(read).filter(|(_, offsets)| !offsets.is_empty()));
         let stamp = if groups.is_empty() { None } else { call.stamp() };

@@ -185,7 +185,7 @@ fn records(
         UndoRequest::Revert(id, placement) => {
             let change = find(image, *id)?;
             let mut records = revert::decide(image, change, placement, context)?;
-            match transactions::returned(change) {
+            match transactions::returned(change).or_else(|| without_offsets(change)) {
                 Some(returned) => records.push(returned),
                 None => records.extend(end(image, [*id].into())),
             }
@@ -201,6 +201,13 @@ fn records(
         }
         &UndoRequest::Expire(now_ms) => end(image, undo.due(now_ms).into_iter().rev().take(MAX_EXPIRED).collect()),
     })
+}
+
+/// What remains of an undone change of a group.
+fn without_offsets(change: &UndoableChange) -> Option<MetadataRecord> {
+    let Loss::Offsets { group, is_reset, .. } = &change.loss else { return None };
+    let loss = Loss::Offsets { group: group.clone(), is_reset: *is_reset, offsets: Vec::new() };
+    Some(UndoableChange { loss, ..change.clone() }.into())
 }
 
 fn find(image: &MetadataImage, id: ChangeId) -> Result<&Arc<UndoableChange>, ApiError> {

@@ -15,25 +15,25 @@ const GROUPS_AT_ONCE: usize = 100;
 
 impl GroupCoordinator {
     /// Returns the offsets of a group that a request deletes or replaces. `is_lost` selects them by topic, partition and offset.
-    /// With `only_of_members`, the group must be empty. If it `has_kept` offsets already, an offset must also have been committed
-    /// before the last member left.
+    /// With `only_of_members`, the group must be empty. An offset must have been committed before the last member left, unless the
+    /// group's last change `is_undone`.
     pub fn offsets_to_keep(
         &self,
         group_id: &str,
         only_of_members: bool,
-        has_kept: impl Fn() -> bool,
+        is_undone: impl Fn() -> bool,
         is_lost: impl Fn(&str, i32, i64) -> bool,
     ) -> Vec<GroupOffset> {
         let read = self.runtime.read(self.runtime.partition_of(group_id), |shard| {
             let until_ms = if only_of_members { shard.left_at_ms(group_id) } else { Some(i64::MAX) };
             let Some(until_ms) = until_ms else { return Vec::new() };
-            let has_kept = LazyCell::new(has_kept);
+            let is_undone = LazyCell::new(is_undone);
             let topics = shard.durable().offsets().of_group(group_id);
             let topics = topics.into_iter().flatten().filter(|(topic, _)| hidden_topic(topic).is_none());
             let offsets =
                 topics.flat_map(|(topic, offsets)| offsets.iter().map(move |(index, it)| (topic, *index, &it.value)));
             let lost = offsets.filter(|(topic, partition, value)| {
-                is_lost(topic, *partition, value.offset) && (value.commit_timestamp_ms <= until_ms || !*has_kept)
+                is_lost(topic, *partition, value.offset) && (value.commit_timestamp_ms <= until_ms || *is_undone)
             });
             Vec::from_iter(lost.map(|(topic, partition, value)| GroupOffset {
                 topic: topic.to_string(),
