@@ -57,7 +57,6 @@ def test_a_mask_on_an_empty_topic_is_checked_before_the_first_record_is_sent(lap
     assert "--omit emial matches none of the topic's first records" in json.dumps(until(laptop, topic, status="stopped"))
     assert not endpoint.calls
     laptop.weir("delivery", "alter", topic, "--omit=email", "--yes")
-    laptop.weir("delivery", "resume", topic)
     # Once a mask has matched, a record may lack its field.
     laptop.produce(topic, ['{"n": 2}'])
     eventually(lambda: [it["value"] for it in events(endpoint)] == [{"n": 1}, {"n": 2}])
@@ -71,7 +70,7 @@ def test_the_letter_of_a_masked_delivery_shows_nothing_of_its_record_and_is_redr
     assert "secret" not in laptop.weir("dead-letter", "show", 0, "--delivery", name)
     laptop.weir("topic", "trim", name, "--before", 1, "--yes")
     laptop.weir("delivery", "alter", name, "--unset", "omit")
-    assert redrive(laptop, name)[1] == {"delivered": 1}
+    assert redrive(laptop, name, "--include-superseded")[1] == {"delivered": 1}
     ((key, value, headers),) = [(it["key"], it["value"], it["headers"]) for it in events(endpoint)]
     assert (key, value) == (sent[0]["key"], sent[0]["value"]) and "secret" in json.dumps(headers)
 

@@ -144,7 +144,8 @@ def test_letters_beyond_the_memory_are_redriven_in_order_and_expired_ones_are_na
     sent = [{"key": str(n), "value": "x" * 20_000, "partition": n % 2} for n in range(300)]
     name = deliver(cluster, sent, "--http", endpoint.url, "--event=json", *MASK, partitions=2)
     counted(cluster, name, dead_letters=300)
-    expired = {it.key().decode() for it in consume(cluster, f"{name}.dead-letters", 10)}
+    origins = [dict(it.headers()) for it in consume(cluster, f"{name}.dead-letters", 10)]
+    expired = {str(2 * int(it["__dlq.errors.offset"]) + int(it["__dlq.errors.partition"])) for it in origins}
     cluster.weir("topic", "trim", f"{name}.dead-letters", "--before", 10, "--yes")
     cluster.weir("delivery", "alter", name, "--unset", "omit")
     assert redrive(cluster, name, status=1) == [{"letters": 290, "missing": 10}, {"delivered": 290}]

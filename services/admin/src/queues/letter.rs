@@ -133,7 +133,7 @@ impl<'a> Letter<'a> {
 
     /// Whether `record`, which is at the letter's origin, is the one that was given up. A topic that is created again repeats
     /// offsets. Some letters have neither a timestamp nor a copy, but no letter is older than its record.
-    pub(super) fn stands_for(&self, record: &Record) -> bool {
+    pub fn stands_for(&self, record: &Record) -> bool {
         match self.last(dead_letter::TIMESTAMP) {
             Some(timestamp) => timestamp == record.timestamp.to_string().as_bytes(),
             None if self.has_copy() => (&self.record.key, &self.record.value) == (&record.key, &record.value),

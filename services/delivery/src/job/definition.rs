@@ -15,6 +15,8 @@ use crate::position::{Position, Positions};
 use crate::settings::{ANY_SUBJECT, HASH_KEY, Kind, Options, Settings};
 use crate::state::{State, Transaction};
 
+/// The key of the paths among a definition's unchecked masks that have matched since.
+pub(crate) const MATCHED_MASKS_KEY: &str = "matched-masks";
 /// The prefix of the keys of all definitions.
 pub(crate) const DEFINITIONS: &str = "delivery/";
 /// The key that tells whether a delivery's schemas must belong to its topic.
@@ -204,6 +206,11 @@ impl Definition {
 
     pub(crate) fn generated_hash_key(&self) -> Option<&str> {
         self.sealed.get(GENERATED_HASH_KEY)
+    }
+
+    /// The unchecked masks that no record has matched. `None` until the first records are read.
+    pub(crate) fn unmatched_masks(&self, state: &State) -> Result<Option<BTreeSet<String>>, Halt> {
+        Ok(state.get(&self.key(MATCHED_MASKS_KEY))?.map(|matched| &self.unchecked_masks - &matched))
     }
 
     pub(crate) fn set_generated_hash_key(&mut self, key: &str) {

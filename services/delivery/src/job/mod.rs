@@ -42,7 +42,7 @@ use weir_protocol::clock::now_ms;
 use weir_protocol::ordered::Ordered;
 use weir_table::rows::Fit;
 
-pub(crate) use definition::{DEFINITIONS, Definition};
+pub(crate) use definition::{DEFINITIONS, Definition, MATCHED_MASKS_KEY};
 pub(crate) use erasure::{Erasure, KeySet};
 pub(crate) use fates::{Fate, Fates};
 pub(crate) use key_forms::{GLUE_KEYS, KeyForms, KeyTag};

@@ -149,11 +149,15 @@ impl Session {
         let host = &*self.node.host;
         let mut new =
             Definition { owner: host.owner(&*self.caller), revision: old.revision + 1, stop: None, ..old.clone() };
-        let before = old.open(host).or_else(|_| {
+        let mut before = old.open(host).or_else(|_| {
             // After the loss of a key, the secrets can still be replaced.
             new.sealed.0.retain(|option, _| !set.has(option) && !unset.contains(option));
             new.open(host)
         })?;
+        if old.stop.is_some() {
+            // A path that has stopped the delivery hides nothing, so a correction may replace it.
+            before.drop_masks(&old.unmatched_masks(&self.node.state)?.unwrap_or_default(), set);
+        }
         Ok((new, before.altered(set, unset).map_err(invalid)?))
     }
 

@@ -1,6 +1,6 @@
 //! The options of a delivery as text: their check against the table, their change, and the form in which they are shown.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -132,6 +132,12 @@ impl Options {
         let keep = |options: &Self| quantity::duration(options.get("keep-rows")?).ok();
         let age = keep(self).filter(|new| keep(before).is_none_or(|old| *new < old)).map(quantity::rough_duration)?;
         Some(format!("All rows with a _timestamp more than {age} ago leave the table for good, now and from now on."))
+    }
+
+    /// Removes these paths from the lists of masks that `set` replaces.
+    pub(crate) fn drop_masks(&mut self, paths: &BTreeSet<String>, set: &Self) {
+        let replaced = self.0.iter_mut().filter(|(name, _)| MASKS.contains(&name.as_str()) && set.has(name));
+        replaced.for_each(|(_, masks)| masks.retain(|path| !paths.contains(path)));
     }
 
     /// A list replaces the stored one, so a user who means to add a mask would uncover the other fields.

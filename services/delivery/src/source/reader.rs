@@ -1,6 +1,5 @@
 //! A job's decoder, with all that earlier runs have settled: the subjects that it uses, and the forms of its keys.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -13,10 +12,7 @@ use super::decoder::{Decoder, Framers};
 use super::sample::{Sample, unmatched_mask};
 use super::upgrade;
 use crate::halt::Halt;
-use crate::job::{Job, KeyForms};
-
-/// The key of the paths among the definition's unchecked masks that have matched since.
-const CHECKED_MASKS_KEY: &str = "checked-masks";
+use crate::job::{Job, KeyForms, MATCHED_MASKS_KEY};
 
 pub(super) struct Reader {
     job: Arc<Job>,
@@ -57,9 +53,7 @@ impl Reader {
         if definition.unchecked_masks.is_empty() {
             return Ok(());
         }
-        let key = definition.key(CHECKED_MASKS_KEY);
-        let checked: BTreeSet<String> = node.state.get(&key)?.unwrap_or_default();
-        let unchecked = &definition.unchecked_masks - &checked;
+        let unchecked = definition.unmatched_masks(&node.state)?.unwrap_or_else(|| definition.unchecked_masks.clone());
         if unchecked.is_empty() {
             return Ok(());
         }
@@ -70,20 +64,20 @@ impl Reader {
         if sample.records == sample.failed {
             return Ok(());
         }
-        for (index, (option, path)) in definition.options.masks().enumerate() {
-            if unchecked.contains(path) && !sample.matched.contains(&index) {
-                return Err(unmatched_mask(option, path, "first", sample.records));
-            }
+        let masks = definition.options.masks().enumerate();
+        let unmatched = masks.filter(|(index, (_, path))| unchecked.contains(*path) && !sample.matched.contains(index));
+        let unmatched = Vec::from_iter(unmatched.map(|(_, mask)| mask));
+        if !self.job.is_preview {
+            let mut matched = definition.unchecked_masks.clone();
+            matched.retain(|path| unmatched.iter().all(|(_, other)| other != path));
+            let update = node.state.update(|transaction| {
+                self.job.confirm(transaction)?;
+                transaction.put(definition.key(MATCHED_MASKS_KEY), &matched);
+                Ok(())
+            });
+            update.await?;
         }
-        if self.job.is_preview {
-            return Ok(());
-        }
-        let update = node.state.update(|transaction| {
-            self.job.confirm(transaction)?;
-            transaction.put(&key, &definition.unchecked_masks);
-            Ok(())
-        });
-        update.await
+        unmatched.first().map_or(Ok(()), |(option, path)| Err(unmatched_mask(option, path, "first", sample.records)))
     }
 
     pub(super) async fn framers(&self, entries: &[Entry]) -> Result<Framers, Halt> {

@@ -6,7 +6,7 @@ use hyper::StatusCode;
 use maud::{Html, html};
 use tokio::sync::OwnedSemaphorePermit;
 use weir_admin::queues::dead_letters::Owner;
-use weir_admin::queues::letter::Letter;
+use weir_admin::queues::letter::{Letter, Origin};
 use weir_admin::queues::redrive::single::{Correction, LetterState, Place, Retry, Single, SingleError};
 use weir_delivery::api::RedriveState;
 use weir_delivery::api::letter::{Keeper, KeeperError, Retried, Standing, standing};
@@ -98,6 +98,15 @@ fn has_copy(letter: &Single<'_>) -> bool {
     Letter::of(&letter.record).is_some_and(|it| it.has_copy())
 }
 
+/// The record of an encrypted letter, if it is still stored and the user may read it.
+async fn original(visit: &Visit, single: &Single<'_>) -> Option<Record> {
+    let letter = Letter::of(&single.record).filter(Letter::is_encrypted)?;
+    let Origin { partition, offset } = letter.origin()?;
+    let place = Place { partition: partition.partition.get(), offset };
+    let found = Single::read(&visit.admin(), &partition.topic, place, Some(MAX_BATCH_BYTES)).await.ok()?;
+    letter.stands_for(&found.record).then_some(found.record)
+}
+
 /// A form would only be refused.
 fn check_dead(state: Option<LetterState>) -> Result<(), Problem> {
     match state {
@@ -133,7 +142,8 @@ pub(crate) async fn retry(visit: &Visit) -> Result<Reply, Problem> {
     let letter = &letter;
     let Standing { keeper, state } = standing(&visit.admin(), letter).await?;
     let topic = origin_topic(letter);
-    let editor = ValueEditor::of(visit, topic, &letter.record).await;
+    let original = original(visit, letter).await;
+    let editor = ValueEditor::of(visit, topic, original.as_ref().unwrap_or(&letter.record)).await;
     let elsewhere = visit.record_link(letter.topic, letter.place.partition, letter.place.offset);
     let elsewhere = elsewhere.join("again").with("to", letter.topic);
     let is_of_queue = matches!(keeper, Keeper::Bookmark(Owner::Queue(_)));
@@ -157,7 +167,7 @@ pub(crate) async fn retry(visit: &Visit) -> Result<Reply, Problem> {
                 }
             },
         }
-        @if has_copy(letter) { (editor.fields(visit)) } @else { (no_copy()) }
+        @if has_copy(letter) || original.is_some() { (editor.fields(visit)) } @else { (no_copy()) }
         @if is_checked {
             (Field::new(visit, "superseded", "Send it even if its key has a later record")
                 .hint("That can take the key back to an older state. A mirror and a keyed index never get such a record.")
