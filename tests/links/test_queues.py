@@ -107,7 +107,7 @@ def test_a_copied_queue_refuses_changes_until_its_promotion(weir, here):
     here.weir("queue", "delete", queue, "--yes")
 
 
-def test_a_letter_stays_dead_until_the_copy_has_its_redriven_record(new_cluster, here):
+def test_a_letter_stays_dead_until_the_copy_has_its_corrected_record(new_cluster, here):
     source = new_cluster()
     with Gate(source.nodes[1]) as gate:
         queue = queue_of(source)
@@ -128,13 +128,26 @@ def test_a_letter_stays_dead_until_the_copy_has_its_redriven_record(new_cluster,
 
         gate.on_request = hold
         assert is_held.wait(PATIENCE_S)
-        source.weir("queue", "redrive", queue)
+        source.weir("dead-letter", "retry", 0, "--queue", queue, "--value", "corrected", "--yes")
         source.weir("config", "set", "group", f"{queue}.redrive", "share.backoff.ms=7")
         eventually(lambda: settings_of(here, f"{queue}.redrive"))
         assert len(read(here, queue)) == 1 and here.json("queue", "describe", queue)["dead"] == 1
         is_released.set()
         eventually(lambda: here.json("queue", "describe", queue)["dead"] == 0)
         link.promote()
+
+
+def test_a_redriven_record_is_delivered_after_a_failover(weir, here):
+    queue = queue_of(weir)
+    add(weir, queue, "poison")
+    weir.weir("consume", "--queue", queue, "--max", 1, "--exec", "exit 65")
+    link = Link(weir, here, f"(dlq.)?{queue}").create()
+    link.until(queues=1)
+    eventually(lambda: here.json("queue", "describe", queue)["dead"] == 1)
+    weir.weir("queue", "redrive", queue)
+    eventually(lambda: here.json("queue", "describe", queue)["dead"] == 0)
+    link.promote()
+    assert work(here, queue) == ["poison"]
 
 
 def test_progress_follows_the_way_back_and_a_rewind(weir, here):

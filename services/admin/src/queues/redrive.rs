@@ -254,7 +254,10 @@ impl<'a> Redrive<'a> {
 
     /// Tidies up after the last portion. A failure leaves only what the next run does anyway.
     pub async fn finish(&mut self) {
-        let _ = self.appender.finish().await;
+        // At Kafka a late request of another run can move the bookmark back, and only a receipt tells that.
+        if self.is_weir {
+            let _ = self.appender.finish().await;
+        }
     }
 
     async fn revive(&mut self, partition: &TopicPartition, is_sweep: bool, ways: &[Way]) -> Result<(), LetterError> {
