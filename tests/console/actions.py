@@ -123,10 +123,10 @@ CASES = {
     "topics/{topic}/write": Case(topic, "value=two", RECORDS),
     "topics/{topic}/records/{partition}/{offset}/again": Case(topic, "", RECORDS, "Topic(Write)"),
     "topics/{topic}/redrive": Case(
-        dead_letter_topic, "to=NAME-origin", RECORDS.replace("NAME", "NAME-origin"), "Topic(Write) Group(Read)"
+        dead_letter_topic, "to=NAME-origin&at-least-once=on", RECORDS.replace("NAME", "NAME-origin"), "Topic(Write) Group(Read)"
     ),
     "topics/{topic}/dead-letters/{partition}/{offset}/retry": Case(
-        dead_letter_topic, "", RECORDS.replace("NAME", "NAME-origin"), "Topic(Write) Group(Read)"
+        dead_letter_topic, "at-least-once=on", RECORDS.replace("NAME", "NAME-origin"), "Topic(Write) Group(Read)"
     ),
     "topics/{topic}/dead-letters/{partition}/{offset}/discard": Case(
         dead_letter_topic, "", "weir topic redrive NAME --to NAME-origin --dry-run", "Group(Read)", destroys=True
@@ -135,7 +135,7 @@ CASES = {
     "groups/{group}/delete": Case(group, "", GROUPS, destroys=True),
     "queues/{group}/reset": Case(queue, "to=latest", GROUPS, "Topic(Read)", destroys=True),
     "queues/{group}/delete": Case(queue, "", GROUPS, destroys=True),
-    "queues/{group}/redrive": Case(dead_letter, "", RECORDS, "Topic(Write) Topic(Read) Group(Read) Group(DescribeConfigs)"),
+    "queues/{group}/redrive": Case(dead_letter, "", "weir queue redrive NAME --dry-run", "Topic(Read) Group(Read) Group(DescribeConfigs)"),
     "transactions/{transaction}/abort": Case(
         transaction, "", "weir transaction list NAME | awk '/Ongoing/ { print $1 }'", destroys=True
     ),

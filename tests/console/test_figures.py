@@ -21,16 +21,16 @@ def test_an_offset_beyond_the_end_has_no_lag(cluster):
     eventually(lambda: visitor.get(f"groups/{group}").facts["Lag"] == "≥ 3")
 
 
-def test_a_mask_that_matches_nothing_needs_a_confirmation_before_any_record_is_delivered(cluster):
+def test_a_mask_that_matches_nothing_is_refused_before_any_record_is_delivered(cluster):
     topic, visitor = cluster.topic(), cluster.visitor()
     cluster.produce(topic, ['{"customer": {"email": "a@example.com"}}'])
     fields = {"topic": topic, "target": "http", "http": cluster.closed_url}
     assert "No match" not in visitor.preview("new-delivery", fields, omit="customer.email")
     refused = visitor.act("new-delivery", fields, omit="email")
-    assert refused.status == 400 and "(1 checked): “Omitted fields” (--omit) email" in refused
+    assert refused.status == 400 and "email matches none of the topic's newest records (1 checked)" in refused
     assert visitor.get(f"deliveries/{topic}").status == 404
     assert "“Batch window” (--window)" in visitor.act("new-delivery", fields, window="soon")
-    assert visitor.act("new-delivery", fields, omit="email", sure=True).status == 200
+    assert visitor.act("new-delivery", fields | {"optional-masks": "on"}, omit="email").status == 200
 
 
 def test_more_replicas_in_sync_than_there_are_get_a_remark(cluster):

@@ -68,7 +68,8 @@ def test_the_dead_letters_of_a_queue_go_back_many_at_once_and_each_only_once(lap
     eventually(lambda: visitor.get(f"queues/{queue}").facts["Dead letters"] == "4")
     assert "Redrove 4 dead letters" in visitor.act(redrive)
     assert "Redrove 0 dead letters" in visitor.act(redrive)
-    assert sorted(record["value"] for record in records(laptop, queue)[5:]) == values
+    assert len(records(laptop, queue)) == 5
+    assert sorted(laptop.weir("consume", "--queue", queue, "--exit-at-end").split()) == values
     eventually(lambda: {row["State"] for row in visitor.get(letters).rows("letters")} == {"Settled"})
     assert [row["Queue"] for row in visitor.get("queues", q=queue).rows("queues")] == [queue], "a bookmark is no queue"
 

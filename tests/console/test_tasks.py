@@ -85,7 +85,7 @@ def test_task_04_replay_all_dead_letters(tab, cluster):
     expect(tab.locator("#letters")).to_contain_text("photo 17")
     follow(tab, f"Redrive to {queue}")
     submit(tab, f"weir queue redrive {queue}")
-    assert sorted(it.value() for it in records(cluster, queue)) == [b"photo 17"] * 2 + [b"photo 18"] * 2
+    assert sorted(cluster.weir("consume", "--queue", queue, "--exit-at-end").splitlines()) == ["photo 17", "photo 18"]
 
 
 def test_task_05_create_a_user_and_let_it_read_a_topic(tab, cluster):

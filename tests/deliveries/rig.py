@@ -1,11 +1,14 @@
 """Readers of descriptions, tables and topics."""
 
+import hmac
 import json
 from contextlib import closing
 from functools import cache
 
 from confluent_kafka import OFFSET_BEGINNING, TopicPartition
-from harness import CACHE, PATIENCE_S, eventually, unique
+from harness import CACHE, PATIENCE_S, eventually, secret_file, unique
+
+HASH_KEY = "pepper and salt!"
 
 
 def described(cluster, name, holds=lambda _: True):
@@ -119,3 +122,12 @@ def consume(cluster, topic, count):
 
         eventually(has_all)
         return found
+
+
+def hash_key(cluster):
+    """Returns the options with which a delivery's hashes are those of `hashed`."""
+    return "--hash-key-file", secret_file(cluster, HASH_KEY)
+
+
+def hashed(text):
+    return hmac.new(HASH_KEY.encode(), text.encode(), "sha256").hexdigest()

@@ -4,7 +4,6 @@ import io
 import json
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
-from hashlib import sha256
 from random import Random
 from uuid import UUID
 
@@ -217,8 +216,8 @@ def test_a_topic_of_bytes_has_readable_keys_and_headers(feed):
 def test_an_omitted_field_has_no_column_and_a_hashed_one_is_a_string(feed):
     value = {"card": "4111", "phone": 555}
     feed.produce(feed.avro({"card": "string", "phone": "long"}, value), json.dumps(value))
-    feed.start("--omit", "card", "--hash", "phone")
-    feed.check(phone=[sha256(b"555").hexdigest()] * 2)
+    feed.start("--omit", "card", "--hash", "phone", *rig.hash_key(feed.cluster))
+    feed.check(phone=[rig.hashed("555")] * 2)
     assert feed.types() == {"phone": "VARCHAR"}
 
 

@@ -1,6 +1,5 @@
 """Rows that leave a table: by a retention, and by an erasure that no file outlasts."""
 
-import hashlib
 import json
 import shutil
 import signal
@@ -105,13 +104,13 @@ def test_a_mirror_loses_the_current_and_the_deleted_rows_of_a_hashed_key(laptop)
     database = Database(feed)
     for number in range(100):
         database.event("r", number, "SECRET-old" if number in (7, 8) else "plain")
-    feed.create("--upsert", "--hash", "key.id")
+    feed.create("--upsert", "--hash", "key.id", *rig.hash_key(laptop))
     database.verify()
     database.event("u", 7, "SECRET-new")
     database.event("d", 8)
     database.event("d", 9)
     assert int(database.verify().current_snapshot().summary["total-delete-files"]) > 0
-    hashed = hashlib.sha256(b"7").hexdigest()
+    hashed = rig.hashed("7")
     assert files_with(feed, hashed)
 
     erasure = erase(feed, "--key", '{"id": 7}', "--key", '{"id": 8}')

@@ -158,7 +158,7 @@ def test_values_alone_are_masked_and_none_is_lost_in_silence(laptop):
     lines = Files(laptop, filled(laptop, values), "--file-format", "values", "--omit", "card", interval="1h")
     (name,) = lines.settled(3)
     assert name.endswith(".txt") and Path(name).read_text() == '{"n":1}\n{"n":2}\n'
-    assert consume(laptop, f"{lines.name}.dead-letters", 1)[0].key() == b"k"
+    assert ("__dlq.errors.offset", b"1") in consume(laptop, f"{lines.name}.dead-letters", 1)[0].headers()
     raw = Files(laptop, filled(laptop, [*values, b"\xff"]), "--file-format", "raw", "--tombstones", "skip", interval="1h")
     (name,) = raw.settled(4)
     assert Path(name).read_bytes() == b'{"n": 1, "card": 7}\n{\n"n": 2\n}\xff'
@@ -307,6 +307,14 @@ def test_a_delivery_that_is_created_again_writes_no_record_twice(laptop, db):
     laptop.produce(topic, numbered(range(10, 20)))
     files = Files(laptop, topic)
     assert sorted(n for (n,) in db.execute(READERS["jsonl"], [files.settled(20)]).fetchall()) == list(range(20))
+
+    # The records before a later start are not taken for written.
+    late = filled(laptop, numbered(range(10)))
+    Files(laptop, late, "--from", "end")
+    laptop.produce(late, numbered([10]))
+    described(laptop, late, lambda it: it["counts"]["records"] == 1)
+    laptop.weir("delivery", "delete", late, "--yes")
+    assert "began later" in laptop.weir("delivery", "create", late, "--files", "--from", "beginning", check=False).stderr
 
     # Without its files, it begins anew.
     files.command("delete", "--yes")

@@ -106,7 +106,8 @@ def test_masks_hold_in_every_shape(laptop, endpoint, shape):
     for record in received(endpoint, 2):
         value = record["value"] if shape == "--event=json" else json.loads(b64decode(record["value"]))
         assert (value, record.get("key"), record["headers"]) == ({"id": 7}, None, [])
-    assert "masked" in letters(laptop, name, 1)[b"card: hunter2"]
+    ((letter, cause),) = letters(laptop, name, 1).items()
+    assert "masked" in cause and b"hunter2" not in letter
 
 
 def test_only_the_records_that_a_handler_fails_on_are_set_aside(laptop, endpoint):

@@ -62,6 +62,11 @@ def test_a_mask_on_an_empty_topic_is_checked_before_the_first_record_is_sent(lap
     eventually(lambda: [it["value"] for it in events(endpoint)] == [{"n": 1}, {"n": 2}])
 
 
+def test_a_pattern_whose_masks_cannot_be_checked_is_refused(laptop):
+    create = ["delivery", "create", unique(), "--topic-pattern", f"{laptop.topic()}*", "--files", "--omit=crad"]
+    assert "--omit crad cannot be checked" in laptop.weir(*create, check=False).stderr
+
+
 def test_the_letter_of_a_masked_delivery_shows_nothing_of_its_record_and_is_redriven_whole(laptop, endpoint):
     sent = [{"key": "secret key", "value": '{"card": "secret", broken', "headers": {"token": "secret"}}]
     name = deliver(laptop, sent, "--http", endpoint.url, "--event=json", "--omit=card")

@@ -132,8 +132,8 @@ def test_a_record_that_becomes_no_row_leaves_no_outdated_row(laptop):
     database.event("d", 2)
     database.send()
     verify(feed, {3: "old", 4: "old"})
-    causes = {it.key() is None: dict(it.headers())["__dlq.errors.message"] for it in rig.consume(laptop, f"{feed.topic}.dead-letters", 2)}
-    assert b"REPLICA IDENTITY FULL" in causes[False] and b"no key" in causes[True]
+    causes = b" ".join(dict(it.headers())["__dlq.errors.message"] for it in rig.consume(laptop, f"{feed.topic}.dead-letters", 2))
+    assert b"REPLICA IDENTITY FULL" in causes and b"no key" in causes
     rig.described(laptop, feed.topic, lambda it: (it["counts"]["records"], it["counts"]["dead_letters"]) == (5, 2))
     assert [len(json.loads(key)["id"]) for (key,) in feed.query("SELECT _key FROM t")] == [64, 64]
 

@@ -1,6 +1,5 @@
 """Partitions by fields, as the engines prune them, and tables that exist before their delivery."""
 
-import hashlib
 import json
 from datetime import UTC, date, datetime, timedelta
 
@@ -25,7 +24,7 @@ from pyiceberg.types import (
     NestedField,
     StringType,
 )
-from rig import described, scan, shows
+from rig import described, hash_key, hashed, scan, shows
 from test_other_catalog import Scene
 
 START = datetime(1969, 12, 30, tzinfo=UTC)
@@ -86,9 +85,9 @@ def test_unique_values_cost_one_file_and_a_partition_shows_only_the_hash(laptop)
     rows = [{"id": n, "to": {"mail": f"hunter{n % 2 * n}"}} for n in range(2000)]
     send(feed, rows)
     assert "--omit masks" in feed.create("--partition-by", "to.mail", "--omit", "to", check=False).stderr
-    feed.create("--partition-by", "to.mail", "--hash", "to.mail", interval="1h")
+    feed.create("--partition-by", "to.mail", "--hash", "to.mail", *hash_key(laptop), interval="1h")
     feed.verify()
-    digest = hashlib.sha256(b"hunter0").hexdigest()
+    digest = hashed("hunter0")
     assert {it.file.partition[0] for it in feed.table().scan().plan_files() if len(it.file.partition)} == {digest}
     assert feed.total("data-files") <= 4
     check_filters(feed.table(), rows, {f"\"to\".mail = '{digest}'": lambda row: row["id"] % 2 == 0})

@@ -92,7 +92,8 @@ def test_present_and_later_topics_are_mirrored_and_commands_reach_them_all(lapto
 
     # A mask of one child outlasts a change of the pattern's masks. Only one that matches in no topic is reported.
     laptop.weir("delivery", "alter", shop.child("customers"), "--omit", "email", "--omit", "city")
-    shop.command("alter", "--omit", "email", "--omit", "phone")
+    assert_fails(shop.command("alter", "--omit", "email", "--omit", "phone", check=False), "--omit phone matches none")
+    shop.command("alter", "--omit", "email", "--omit", "phone", "--optional-masks")
     assert laptop.json("delivery", "describe", shop.child("customers"))["options"]["omit"] == ["email", "phone", "city"]
     assert "has its own --omit" in shop.command("describe")
     shop.write("orders", [50], total=2)

@@ -91,10 +91,11 @@ def test_a_filter_reads_every_format_and_a_bad_record_is_set_aside_with_its_byte
     hook(laptop, topic, endpoint, "--filter", json.dumps(pattern))
 
     reached(laptop, topic, 12)
-    described(laptop, topic, lambda it: [it["counts"][name] for name in ("records", "filtered", "dead_letters")] == [6, 5, 1])
-    assert list(called(endpoint)) == [4, 5, 6, 7, 9, 10]
+    described(laptop, topic, lambda it: [it["counts"][name] for name in ("records", "filtered", "dead_letters")] == [4, 5, 3])
+    assert list(called(endpoint)) == [4, 5, 6, 7]
     assert base64.b64decode(called(endpoint)[5]["value"]) == records[5]["value"]
-    (letter,) = consume(laptop, f"{topic}.dead-letters", 1)
+    letter, *unreadable = consume(laptop, f"{topic}.dead-letters", 3)
+    assert [it.value() for it in unreadable] == [UNKNOWN_ID + b"\xff", b"text"]
     assert (letter.key(), letter.value(), letter.headers()[:2]) == (cut["key"], cut["value"], cut["headers"])
     told = {name.removeprefix("__dlq.errors."): value.decode() for name, value in letter.headers()[2:]}
     assert "does not fit schema" in told.pop("message")
@@ -150,7 +151,7 @@ def test_a_delivery_waits_for_its_letters_and_a_new_topic_takes_large_ones(lapto
     topic, small = laptop.topic(settings={"max.message.bytes": 4 << 20}), laptop.topic()
     large = random.Random(1).randbytes(2 << 20)
     laptop.produce(topic, [large, "{}"], {"message.max.bytes": 4 << 20})
-    hook(laptop, topic, endpoint, "--omit=a", "--dead-letters", small)
+    hook(laptop, topic, endpoint, "--filter", '{"value": {"a": [{"exists": false}]}}', "--dead-letters", small)
     assert halted(laptop, topic, "waiting", "raise max.message.bytes")["partitions"][0]["offset"] == 0
     laptop.weir("delivery", "alter", topic, "--unset", "dead-letters")
     reached(laptop, topic, 2)

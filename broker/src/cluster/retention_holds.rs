@@ -7,7 +7,8 @@
 //!
 //! Every replica applies retention by itself, so every broker asks the coordinators of the queues and of their bookmarks for
 //! the start offsets now and then. The last answer counts until there is another. Before its first one, a group holds all
-//! records of all topics: only its coordinator knows which it reads.
+//! records of all topics: only its coordinator knows which it reads. A redrive lowers a start, and only the leader knows that at
+//! once. So a follower holds all of a queue's records, and takes over its leader's log start.
 //!
 //! Every node follows the state of deliveries, and tells its broker their positions. Until it has read that state, all
 //! topics of users are held.
@@ -51,6 +52,8 @@ pub struct RetentionHolds {
     settings: Settings,
     /// The last answer for each queue and bookmark that has had one.
     answers: Mutex<BTreeMap<Arc<str>, Starts>>,
+    /// The starts that redrives have lowered since the last answers. The next ones may be older than that.
+    lowered: Mutex<BTreeMap<(Arc<str>, PartitionKey), Offset>>,
     /// `None` until the node has read the state of deliveries.
     deliveries: Mutex<Option<Vec<Hold>>>,
 }
@@ -69,8 +72,13 @@ enum Holder {
 impl RetentionHolds {
     /// Makes retention in `logs` ask for holds. [`refresh`] keeps them current.
     pub fn install(id: BrokerId, settings: &Settings, image: ImageSource, logs: &LogManager) -> Arc<Self> {
-        let holds =
-            Arc::new(Self { id, settings: settings.clone(), answers: Mutex::default(), deliveries: Mutex::default() });
+        let holds = Arc::new(Self {
+            id,
+            settings: settings.clone(),
+            answers: Mutex::default(),
+            lowered: Mutex::default(),
+            deliveries: Mutex::default(),
+        });
         let source = holds.clone();
         logs.set_hold_source(Arc::new(move |partition, topic, config| source.of(&image(), partition, topic, config)));
         holds
@@ -83,9 +91,11 @@ impl RetentionHolds {
 
     /// Holds a queue's records from `start` on until its coordinator is asked again.
     pub(crate) fn lower(&self, queue: &str, partition: PartitionKey, start: Offset) {
-        if let Some(known) = self.answers.lock().get_mut(queue).and_then(|starts| starts.get_mut(&partition)) {
+        let mut answers = self.answers.lock();
+        if let Some(known) = answers.get_mut(queue).and_then(|starts| starts.get_mut(&partition)) {
             *known = start.min(*known);
         }
+        self.lowered.lock().entry((queue.into(), partition)).and_modify(|it| *it = start.min(*it)).or_insert(start);
     }
 
     /// The holders for which a partition that this broker leads keeps expired records.
@@ -263,7 +273,15 @@ pub async fn refresh(
                     .map(|(group, told)| (group, told.starts))
                     .or_else(|| known.remove_entry(group))
             };
-            let latest = asked.iter().filter_map(latest).into_map();
+            let mut latest = asked.iter().filter_map(latest).into_map();
+            let lowered = std::mem::take(&mut *holds.lowered.lock());
+            for (group, starts) in &mut latest {
+                for (&partition, start) in starts.iter_mut() {
+                    let leads = image.partition(partition.0, partition.1).is_some_and(|it| it.leader == node.id);
+                    let most = if leads { lowered.get(&(group.clone(), partition)) } else { Some(&Offset(0)) };
+                    *start = most.map_or(*start, |most| Offset::min(*most, *start));
+                }
+            }
             *known = latest;
         }
         if !asked.is_empty() {

@@ -42,6 +42,9 @@ pub enum LetterError {
     /// The partition no longer reaches an offset that it had.
     #[error("{0} has become shorter while it was read; its topic may have been created again")]
     Shortened(TopicPartition),
+    /// The queue's topic is deleted, or was created again.
+    #[error("the queue reads no topic; run `weir queue create` for it again")]
+    NoTopic,
     /// The user lacks a right to the transaction.
     #[error(
         "records are appended in a transaction, which needs Write on the transactional id {0}, and Read on the group of that name"

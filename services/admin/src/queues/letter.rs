@@ -136,7 +136,11 @@ impl<'a> Letter<'a> {
     pub fn stands_for(&self, record: &Record) -> bool {
         match self.last(dead_letter::TIMESTAMP) {
             Some(timestamp) => timestamp == record.timestamp.to_string().as_bytes(),
-            None if self.has_copy() => (&self.record.key, &self.record.value) == (&record.key, &record.value),
+            None if self.has_copy() => {
+                let [copied, found] =
+                    [self.record, record].map(|it| it.headers.iter().filter(|it| !self.is_own(&it.0)));
+                (&self.record.key, &self.record.value) == (&record.key, &record.value) && copied.eq(found)
+            }
             None => record.timestamp <= self.record.timestamp.saturating_add(CLOCK_SKEW_MS),
         }
     }
@@ -145,8 +149,13 @@ impl<'a> Letter<'a> {
     /// retention does not delete it at once. It is a copy, which does not keep the memory of a whole fetch alive.
     pub(super) fn revived(&self, record: &Record) -> NewRecord {
         let Record { key, value, mut headers, .. } = detached(record);
-        headers.retain(|(name, _)| !self.dialect.prefixes.iter().any(|prefix| name.starts_with(prefix.as_bytes())));
+        headers.retain(|(name, _)| !self.is_own(name));
         NewRecord { key, value, headers, ..NewRecord::default() }
+    }
+
+    /// Whether this kind of letter adds headers of this name to those of its record.
+    fn is_own(&self, header: &[u8]) -> bool {
+        self.dialect.prefixes.iter().any(|prefix| header.starts_with(prefix.as_bytes()))
     }
 
     fn last(&self, name: &str) -> Option<&'a [u8]> {

@@ -1,5 +1,7 @@
 //! Reads the first unfinished records of a queue as a plain consumer, so it takes none.
 
+use std::collections::BTreeSet;
+
 use weir_client::{Admin, ConfigResource, Isolation};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
@@ -10,6 +12,7 @@ use super::letter::detached;
 use super::reader::Reader;
 use super::share_offsets::share_offsets;
 use crate::setting::{self, settings};
+use crate::topics::lookup::partitions_of;
 
 /// The group's key that decides whether records of aborted transactions are jobs.
 pub const ISOLATION_KEY: &str = "share.isolation.level";
@@ -19,7 +22,11 @@ pub async fn unfinished(admin: &Admin, queue: &str, max: usize) -> Result<Vec<(T
     let settings = settings(admin, &ConfigResource::Group(queue.to_owned())).await?;
     let is_committed = setting::value(&settings, ISOLATION_KEY) == Some("read_committed");
     let isolation = if is_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
-    let partitions = Vec::from_iter(share_offsets(admin, queue).await?.into_keys());
+    // The group has no offset in an added partition until a worker comes to it.
+    let mut partitions = Vec::new();
+    for topic in BTreeSet::from_iter(share_offsets(admin, queue).await?.into_keys().map(|it| it.topic)) {
+        partitions.extend(partitions_of(admin, &topic).await?);
+    }
     let finished = Bookmark::read(admin, queue).await?;
     let mut reader = Reader::new(admin, isolation, None);
     let mut found = Vec::new();

@@ -262,7 +262,8 @@ impl<'a> Redrive<'a> {
 
     async fn revive(&mut self, partition: &TopicPartition, is_sweep: bool, ways: &[Way]) -> Result<(), LetterError> {
         let (Owner::Queue(queue) | Owner::Topic(queue)) = self.owner;
-        let log = key_hash(partition.to_string().as_bytes()).get();
+        let topic_id = self.admin.client().metadata().topics.get(&*partition.topic).and_then(|topic| topic.id);
+        let log = key_hash(format!("{} {partition}", topic_id.unwrap_or_default()).as_bytes()).get();
         let mut revivals = BTreeMap::new();
         for way in ways {
             let Way::Revive(target, letter) = way else { continue };
@@ -363,8 +364,14 @@ impl<'a> Redrive<'a> {
         let Some(kept) = self.sources.get(&target) else {
             let Owner::Queue(_) = self.owner else { return Ok(Err(format!("there is no partition {target}"))) };
             check_visible(self.admin, &target.topic).await?;
+            if self.sources.is_empty() {
+                return Err(LetterError::NoTopic);
+            }
             return Ok(Err(format!("the queue does not read {target}")));
         };
+        if letter.is_encrypted() {
+            return Ok(Err(format!("it is encrypted by a delivery; its record is at offset {offset} of {target}")));
+        }
         let mut there = None;
         if may_revive || !letter.has_copy() {
             let wanted = offset.max(kept.start)..offset.saturating_add(1).min(kept.end);

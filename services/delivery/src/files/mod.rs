@@ -38,6 +38,7 @@ mod writer;
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use weir_bucket::FILES_FOLDER;
 
@@ -76,10 +77,27 @@ pub(crate) async fn forget(node: &Node, definition: &Definition, settings: &Sett
     stage.tidy().await
 }
 
+/// The records that deleted deliveries have written to a place, without a gap.
+#[derive(Serialize, Deserialize)]
+struct Retired {
+    start: Positions,
+    end: Positions,
+}
+
+/// Whether any partition is at a lower offset in `one`.
+fn is_before(one: &Positions, other: &Positions) -> bool {
+    other.range(0..).any(|(partition, other)| one.get(partition).map_or(0, |it| it.offset) < other.offset)
+}
+
 /// Keeps the positions of a delivery that is being deleted, for the next one that writes its topic to this place.
 pub(crate) fn retire(transaction: &mut Transaction<'_>, definition: &Definition, place: &str) -> Result<(), Halt> {
-    let mut positions = definition.start_after(&Progress::read(transaction, definition)?.positions);
-    transaction.put(retired_key(definition, place), &positions.split_off(&0));
+    let key = retired_key(definition, place);
+    let own = &definition.start;
+    let continued =
+        transaction.get::<Retired>(&key)?.filter(|it| !is_before(&it.end, own) && !is_before(own, &it.start));
+    let start = continued.map_or_else(|| own.clone(), |earlier| earlier.start);
+    let end = definition.start_after(&Progress::read(transaction, definition)?.positions).split_off(&0);
+    transaction.put(key, &Retired { start, end });
     Ok(())
 }
 
@@ -91,10 +109,15 @@ pub(crate) async fn continue_earlier(
 ) -> Result<Option<String>, Halt> {
     let Target::Files(_) = settings.target else { return Ok(None) };
     let folder = open(node, new, settings)?;
-    let Some(written) = node.state.get::<Positions>(&retired_key(new, folder.url()))? else { return Ok(None) };
-    let start = new.start_after(&written);
+    let Some(written) = node.state.get::<Retired>(&retired_key(new, folder.url()))? else { return Ok(None) };
+    let start = new.start_after(&written.end);
     if start == new.start || matches!(timeout(LIST_TIMEOUT, folder.list("")).await, Ok(Ok(files)) if files.is_empty()) {
         return Ok(None);
+    }
+    if is_before(&new.start, &written.start) {
+        let cause =
+            "the place has files of a deleted delivery that began later, so their records would be written twice";
+        return Err(Halt::stop(cause, "choose another --to, or remove those files"));
     }
     new.start = start;
     Ok(Some(

@@ -119,6 +119,14 @@ impl Session {
         if let Some((option, path)) = unmatched.first().filter(|_| sample.records > sample.failed) {
             return Err(invalid(unmatched_mask(option, path, "newest", sample.records).to_string()));
         }
+        // Its first records cannot tell: any one of a pattern's topics may be the one that has the field.
+        if let Some((option, path)) = unmatched.first().filter(|_| new.options.is_pattern()) {
+            return Err(invalid(format!(
+                "--{option} {} cannot be checked, for the pattern's topics have no record or schema with it yet: write one \
+                 first, or add --{OPTIONAL_MASKS}",
+                path.escape_debug()
+            )));
+        }
         new.unchecked_masks.extend(unmatched.into_iter().map(|(_, path)| path.to_owned()));
         notes.extend(old.map(|_| mask_rules::earlier_records(&settings.target).to_owned()));
         Ok(notes)

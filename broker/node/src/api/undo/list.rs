@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use weir_broker::api::private_call::PrivateCall;
+use weir_broker::partition::PartitionKey;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{ConfigResourceType, Loss, MetadataRecord, UndoableChange};
 use weir_private::undo::{AskStored, Change, ChangeId, Changes, GroupOffset, Kind, MAX_LISTED};
@@ -62,7 +63,7 @@ pub(super) async fn given_up(
 /// The records that brokers store.
 #[derive(Default)]
 struct Replicas {
-    offsets: BTreeMap<(TopicId, PartitionIndex), Vec<(BrokerId, Range<i64>)>>,
+    offsets: BTreeMap<PartitionKey, Vec<(BrokerId, Range<i64>)>>,
     silent: BTreeSet<BrokerId>,
 }
 
