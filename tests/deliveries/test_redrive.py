@@ -8,7 +8,7 @@ import pytest
 from calls import deliver
 from feeds import Feed
 from harness import eventually
-from rig import consume, described, rows, shows, until
+from rig import consume, described, rows, until
 
 # No mask on a field can be applied to text, so such a value is a dead letter in every target.
 MASK = ("--omit=card", "--optional-masks")

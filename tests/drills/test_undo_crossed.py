@@ -3,7 +3,17 @@
 from confluent_kafka.admin import AdminClient, NewTopic
 from harness import eventually
 from rig import TIERED, files_hold, values
-from test_undo import NO_BUCKET, UNDO, change_of, committed, consume_as, on_disk, results, start_of, undo
+from test_undo import (
+    NO_BUCKET,
+    UNDO,
+    change_of,
+    committed,
+    consume_as,
+    on_disk,
+    results,
+    start_of,
+    undo,
+)
 
 
 def diverged(site, settings, configs):
