@@ -101,6 +101,7 @@ impl From<LetterError> for Problem {
             ),
             LetterError::TakenOver => Self::new(StatusCode::CONFLICT, error),
             LetterError::OfDelivery { .. } | LetterError::Full => Self::input(error),
+            LetterError::NoTopic => Self::input(error),
             LetterError::Shortened(_) => Self::coded(None, error),
         }
     }
