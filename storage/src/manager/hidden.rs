@@ -18,7 +18,7 @@ use weir_protocol::ids::{Offset, PartitionIndex, TopicId, TopicPartition};
 
 use super::checkpoints::FoundOffsets;
 use super::directory::Directory;
-use super::disk_space::DiskSpace;
+use super::disk_space::{DiskSpace, Reserve};
 use super::state::{DueFolder, Shared};
 use super::{LogManager, housekeeping, partition_dir};
 use crate::absent::if_there;
@@ -193,8 +193,11 @@ pub(super) fn make_room(shared: &Shared, directory: &Directory, now_ms: i64) {
     let mut removables = removables(shared, directory);
     removables.sort_by_key(|(since_ms, ..)| *since_ms);
     for (_, size_bytes, removable) in removables {
-        let is_below = |space: DiskSpace| space.room_below(shared.config.max_hidden_disk_percent) > 0;
-        if !directory.context.is_tight() && DiskSpace::of(&directory.path).is_ok_and(is_below) {
+        // The directory's own marks lag behind these removals.
+        let has_room = |space: DiskSpace| {
+            space.room_below(shared.config.max_hidden_disk_percent) > 0 && !space.is_tight(Reserve::of(&shared.config))
+        };
+        if DiskSpace::of(&directory.path).is_ok_and(has_room) {
             break;
         }
         let path = match removable {

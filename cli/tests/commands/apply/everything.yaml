@@ -4,6 +4,11 @@ topics:
   - name: "010"
     partitions: 1
     replicationFactor: 1
+  - name: dlq.jobs
+    partitions: 1
+    replicationFactor: 1
+    settings:
+      errors.deadletterqueue.group.enable: true
   - name: orders
     partitions: 2
     replicationFactor: 1
@@ -37,4 +42,7 @@ queues:
   - name: jobs
     topics: ["010", orders]
     settings:
+      errors.deadletterqueue.copy.record.enable: true
+      errors.deadletterqueue.topic.name: dlq.jobs
       share.auto.offset.reset: earliest
+      share.isolation.level: read_committed

@@ -38,8 +38,8 @@ fn the_files_of_strimzi_are_read_as_they_are() {
 fn a_queue_needs_its_topic_and_is_never_pruned() {
     let site = Site::start();
     let queue = "queues: [{name: jobs, settings: {share.delivery.count.limit: 3}}]";
-    site.apply(&format!("topics: [{{name: jobs}}]\n{queue}"), "").said(0, &["the queue drops records"]);
-    site.weir("queue describe jobs").said(0, &[]);
+    site.apply(&format!("topics: [{{name: jobs}}]\n{queue}"), "").said(0, &[]);
+    site.weir("queue describe jobs").said(0, &["dlq.jobs"]);
     site.apply(queue, "--prune").failed(1, &["topic jobs would not exist"]);
     let moved = "topics: [{name: jobs}, {name: b}]\nqueues: [{name: jobs, topics: b}]";
     site.apply(moved, "--check").said(3, &["`weir group delete-offsets jobs --topic jobs`"]);

@@ -141,11 +141,11 @@ mod tests {
     }
 
     #[test]
-    fn only_an_endpoint_gets_what_a_filter_cannot_read_and_only_a_keyed_target_gets_other_deletes() {
+    fn no_target_gets_what_a_filter_cannot_read_and_only_a_keyed_target_gets_other_deletes() {
         for (value, expected) in [
             (r#"{"tenant": "a"}"#, ["passes"; 3]),
             ("\u{feff}{\"tenant\": \"b\"}", ["filtered"; 3]),
-            (r#"{"tenant": "b", "n": NaN}"#, ["bad", "bad", "passes"]),
+            (r#"{"tenant": "b", "n": NaN}"#, ["bad"; 3]),
             ("null", ["passes", "filtered", "passes"]),
             (r#"{"schema": null, "payload": null}"#, ["passes", "filtered", "filtered"]),
             (r#"{"op": "d", "before": {"tenant": "b"}}"#, ["tombstone", "filtered", "filtered"]),
