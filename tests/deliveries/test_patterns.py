@@ -171,7 +171,7 @@ def test_a_change_overtakes_the_creation_of_the_children_and_reaches_them_all(la
     for stem in stems:
         laptop.weir("topic", "create", shop.topic(stem))
     shop.create("--table")
-    shop.command("alter", "--omit", "email", "--interval", "1m")
+    shop.command("alter", "--omit", "email", "--optional-masks", "--interval", "1m")
     shop.has_states(dict.fromkeys(stems, "running"))
     assert [it["options"]["omit"] for it in laptop.json("delivery", "list", shop.name)] == [["email"]] * 31
 
