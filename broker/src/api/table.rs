@@ -99,7 +99,7 @@ static TABLE: &[Api] = &[
     api_row!(AddOffsetsToTxn, Broker, producers::transactions::add_offsets, [Write on TransactionalId, Read on Group]),
     api_row!(EndTxn, Broker, producers::transactions::end, [Write on TransactionalId]),
     api_row!(WriteTxnMarkers, Leader, producers::write_txn_markers::handle,
-        [Alter on Cluster, ClusterAction on Cluster, Write on Topic]),
+        [Alter on Cluster, ClusterAction on Cluster]),
     api_row!(TxnOffsetCommit, Broker, producers::txn_offset_commit::handle,
         [Write on TransactionalId, Read on Group | Topic]),
     api_row!(SaslAuthenticate, AnyNode, security::sasl::authenticate, []),

@@ -117,8 +117,8 @@ fn an_idle_worker_gets_the_records_of_all_partitions_beside_a_busy_one_and_then_
         broker.produce(&format!("jobs --partition {partition}"), b"short\n").printed("");
     }
     let mut idle = Consumer::start(&broker, "--queue jobs");
-    broker.until_queue_has("jobs", [0, 1, 0, 0]);
     assert_eq!(idle.read(4), ["short"; 4]);
+    broker.until_queue_has("jobs", [0, 1, 0, 0]);
     drop(flag);
     assert_eq!(busy.end().code, None);
     assert_eq!(idle.read(1), ["long"]);

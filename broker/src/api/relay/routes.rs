@@ -92,7 +92,7 @@ impl Call {
     }
 
     /// Nodes and their services need the true leaders, so no request is forwarded twice. Weir's client needs them too:
-    /// a stand-in forwards neither conditional appends, seals nor Weir's own APIs.
+    /// a stand-in forwards neither conditional appends nor Weir's own APIs.
     fn zone_for_routes(&self, image: &MetadataImage) -> ClientZone {
         let state = &self.connection.state;
         let client_id = self.header.client_id.as_deref().unwrap_or_default();

@@ -61,7 +61,7 @@ fn a_refusal_names_the_option_and_the_remedy() {
         ("files prefix={yyyy", "each { needs its }"),
         ("files prefix={mm}", "{mm} is unknown"),
         ("to-topic=orders", "the topic that the delivery reads"),
-        ("to-topic=a dead-letters=a", "not masked"),
+        ("to-topic=a dead-letters=a", "its dead letters"),
         ("to-topic=_schemas", "internal topic"),
         ("to-topic=a/b", "--to-topic: write"),
         ("to-topic=a ca-file=c", "not for --to-topic"),

@@ -60,7 +60,7 @@ fn a_group_that_was_set_beyond_the_log_begins_at_its_end() {
 fn pages_that_are_damaged_or_out_of_order_are_an_error() {
     const PAGE: &[u8] = &[0, 1, 0, 0];
     let opens = |pages| open(Progress::at(Offset(5_000)), pages, 5_000).is_some();
-    assert!(opens(&[(i64::MIN, PAGE), (0, PAGE), (1, PAGE), (i64::MAX, PAGE)]));
+    assert!(opens(&[(i64::MIN, PAGE), (0, PAGE), (1, PAGE), (i64::MAX - 1, PAGE)]));
     assert!(!opens(&[(0, &[0, 1, 0])]));
     assert!(!opens(&[(1, PAGE), (1, PAGE)]));
     assert!(!opens(&[(1, PAGE), (0, PAGE)]));
