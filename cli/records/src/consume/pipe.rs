@@ -44,8 +44,7 @@ impl Pipe {
     }
 
     fn has_unread(&self) -> io::Result<bool> {
-        let bytes =
-            if cfg!(target_os = "linux") { rustix::io::ioctl_fionread(&self.0)? } else { self.0.metadata()?.len() };
-        Ok(bytes > 0)
+        // Linux tells it in the first way, and macOS in the second.
+        Ok(rustix::io::ioctl_fionread(&self.0)? > 0 || self.0.metadata()?.len() > 0)
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use serde_json::value::RawValue;
 use weir_admin::queues::peek;
 use weir_admin::records::line;
 use weir_admin::text::quantity::rough_duration;
@@ -42,7 +43,7 @@ pub(super) async fn run(
         for (partition, record) in &found {
             let mut json = Vec::new();
             line::write(&mut json, partition, record, Default::default()).map_err(CommandError::Output)?;
-            records.push(serde_json::from_slice::<serde_json::Value>(&json).unwrap_or_default());
+            records.push(serde_json::from_slice::<Box<RawValue>>(&json).unwrap_or_default());
         }
         return output::print_json(&records);
     }
