@@ -188,6 +188,8 @@ fn retention_waits_for_a_group_with_a_not_before_header_on_all_replicas_and_in_t
     nodes.fill_and_shorten("uploaded", "on-disk", || {
         ["uploaded", "on-disk"].into_iter().for_each(|topic| nodes.start_at(topic, 1, RECORDS - 1));
         nodes.set(group(), "share.not.before.header", "due");
+        // Otherwise retention would wait for its unfinished records in any case.
+        nodes.set(group(), "share.retention.hold.enable", "false");
     });
     nodes.await_retention("first");
     nodes.cluster.node(1).stop().expect("it stops");
