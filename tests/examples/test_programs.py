@@ -106,6 +106,6 @@ def test_spring_creates_topics_listens_in_transactions_and_writes_dead_letters(n
         eventually(lambda: records(cluster, "invoices", "--read-committed") == ["tea", "coffee"])
     finally:
         print(output())
-    assert "broken" in records(cluster, "invoices")
+    assert "broken" in records(cluster, "invoices", "--read-uncommitted")
     eventually(lambda: records(cluster, "orders-dlt", "--read-committed") == ["broken"])
     eventually(lambda: has_no_lag(cluster, "billing"))
