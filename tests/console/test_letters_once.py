@@ -109,6 +109,14 @@ def test_a_redrive_to_a_topic_fences_one_that_is_stalled(cluster, moment):
     assert values(cluster, topic) == ["a", "b"]
 
 
+def test_a_letter_that_the_bookmark_cannot_mark_is_not_sent(laptop):
+    topic, letters = laptop.topic(), laptop.topic("dlt")
+    laptop.shell(f'seq 2000000 | "$0" produce {letters}')
+    laptop.produce(letters, [{"value": "a", "headers": connect(topic, 0)}])
+    assert "two million" in laptop.weir("dead-letter", "retry", 2_000_000, "--topic", letters, check=False).stderr
+    assert values(laptop, topic) == []
+
+
 def test_a_deleted_bookmark_lets_all_letters_of_a_topic_be_sent_again(laptop):
     topic, redrive = connect_letters(laptop, "ab")
     laptop.weir(*redrive)

@@ -76,3 +76,11 @@ def test_retention_waits_for_unfinished_jobs_and_unsettled_letters(new_cluster, 
     cluster.weir("queue", "redrive", queue)
     assert work(cluster, queue) == ["a"]
     eventually(lambda: values(cluster, f"dlq.{queue}") == [] and cluster.weir("health", check=False).returncode == 0)
+
+
+def test_a_worker_does_not_create_a_group_from_which_it_cannot_keep_aborted_records(secured):
+    queue, joined = queue_with(secured, ["a"]), unique("joined")
+    user = secured.user(f"--topic {queue} --operation read", *(f"--group {it} --operation read" for it in (queue, joined)))
+    refused = secured.weir("consume", queue, "--queue", joined, "-e", user=user, check=False)
+    assert refused.returncode == 1 and "weir queue create" in refused.stderr and joined not in secured.weir("group", "list")
+    assert secured.weir("consume", "--queue", queue, "-e", user=user) == "a\n"

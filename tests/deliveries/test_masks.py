@@ -80,6 +80,14 @@ def test_the_letter_of_a_masked_delivery_shows_nothing_of_its_record_and_is_redr
     assert (key, value) == (sent[0]["key"], sent[0]["value"]) and "secret" in json.dumps(headers)
 
 
+def test_an_encrypted_letter_of_a_deleted_delivery_does_not_double_its_record(laptop, endpoint):
+    name = deliver(laptop, ['{"card": "secret", broken'], "--http", endpoint.url, "--event=json", "--omit=card")
+    consume(laptop, f"{name}.dead-letters", 1)
+    laptop.weir("delivery", "delete", name, "--yes")
+    assert "it is encrypted" in laptop.weir("topic", "redrive", f"{name}.dead-letters", "--to", name, check=False).stderr
+    assert len(laptop.weir("consume", name, "--from", "earliest", "-e").splitlines()) == 1
+
+
 def test_a_record_that_the_filter_cannot_read_reaches_no_endpoint(laptop, endpoint):
     sent = ['{"tenant": "a"}', '{"tenant": "b", broken', '{"tenant": "b"}']
     name = deliver(laptop, sent, "--http", endpoint.url, "--event=json", "--filter", '{"value": {"tenant": ["a"]}}')

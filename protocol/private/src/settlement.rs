@@ -14,6 +14,8 @@ use bytes::Bytes;
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::crc::crc32c;
 
+/// Most unfinished records of a share partition, and so most unsettled letters before a settled one.
+pub const MAX_UNFINISHED: usize = 2_000_000;
 /// Most letters in a [`Revival`].
 pub const MAX_REVIVED_LETTERS: usize = 10_000;
 const MAX_BYTES: usize = 16 + MAX_REVIVED_LETTERS * 28;
@@ -26,7 +28,7 @@ pub fn key_hash(key: &[u8]) -> NonZeroU32 {
 /// Dead letters whose records become available again. They are in one partition of a dead-letter topic.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Revival {
-    /// A hash of that partition's name.
+    /// A hash of that partition's name and its topic's id.
     pub log: u32,
     /// Whether all earlier letters of the share partition are dealt with, as in a redrive of all letters.
     pub is_sweep: bool,

@@ -48,7 +48,7 @@ LISTED = {"Metadata": ("topics", "name"), "DescribeTopicPartitions": ("topics", 
 # Rights that count only for a tagged field which Weir's brokers or commands send, and which Apache Kafka does not know.
 FOR_OWN_TAGS = {
     api: {("ClusterAction", "Cluster")} for api in ("DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DescribeUserScramCredentials")
-} | {"WriteTxnMarkers": {("Write", "Topic")}}
+}
 
 
 def rows():

@@ -12,15 +12,15 @@
 
 use std::ops::Range;
 
+use weir_private::settlement::MAX_UNFINISHED;
 use weir_protocol::ids::Offset;
 
 use super::ledger::{Entry, Fate, KeyHash, Kind, MemberNumber, State};
 use super::{Rules, SharePartition};
 use crate::clock::Now;
 
-/// Limits of the ledger. At one of them, no new record is looked at until others are finished. Finished records count
-/// too while their keys or pages wait for a write. One read may exceed the limit of pages.
-pub(super) const MAX_UNFINISHED: usize = 2_000_000;
+/// Limits of the ledger, beside [`MAX_UNFINISHED`]. At one of them, no new record is looked at until others are finished. Finished
+/// records count too while their keys or pages wait for a write. One read may exceed the limit of pages.
 pub(super) const MAX_PAGES: usize = 50_000;
 pub(super) const MAX_BLOCKED: usize = 100_000;
 

@@ -29,7 +29,7 @@
 //! - A member gets records only after a write that followed its arrival, so never from a state that was reset.
 //! - A record gets its dead letter only once it is stored as given up.
 //! - Of the records with one key, only the first is delivered, and the next only once the first's end is stored. A redriven
-//!   record waits for the one that is out.
+//!   record waits for the first unfinished one.
 //! - Only a redrive makes a finished record unfinished, once for each dead letter.
 
 mod acknowledge;

@@ -1,12 +1,12 @@
 //! Changes that no member makes: a purge, a mark in a group that is the bookmark of dead letters, and a redrive.
 
-use weir_private::settlement::{Revival, RevivedLetter, Settled, Settlement};
+use weir_private::settlement::{MAX_UNFINISHED, Revival, RevivedLetter, Settled, Settlement};
 use weir_private::share::Finished;
 use weir_protocol::codec::ReadError;
 use weir_protocol::ids::Offset;
 use weir_protocol::ordered::Ordered;
 
-use super::acquire::{MAX_PAGES, MAX_UNFINISHED};
+use super::acquire::MAX_PAGES;
 use super::ledger::{Entry, KeyHash, Kind, State, offsets_of};
 use super::revived::REVIVED_PAGE;
 use super::{Sequence, SharePartition, page, stored};

@@ -74,13 +74,15 @@ pub async fn equip(admin: &Admin, name: &str, topic: &str) -> Result<(), Command
     altered.map_err(|error| CommandError::client(format!("give queue {name} its settings"), error))
 }
 
-/// Keeps aborted records from a group that a command is about to create by joining it, if the user may change its settings.
-pub async fn isolate(admin: &Admin, name: &str) {
+/// Keeps aborted records from a group that a command is about to create by joining it, unless it has an isolation of its own.
+pub async fn isolate(admin: &Admin, name: &str) -> Result<(), CommandError> {
     let group = ConfigResource::Group(name.to_owned());
-    if settings(admin, &group).await.is_ok_and(|before| is_unset(&before, ISOLATION_KEY)) {
-        let change = (ISOLATION_KEY.to_owned(), ConfigChange::Set("read_committed".to_owned()));
-        let _ = admin.alter_configs(&group, &[change], false).await;
+    if !is_unset(&settings(admin, &group).await?, ISOLATION_KEY) {
+        return Ok(());
     }
+    let change = (ISOLATION_KEY.to_owned(), ConfigChange::Set("read_committed".to_owned()));
+    let altered = admin.alter_configs(&group, &[change], false).await;
+    altered.map_err(|error| CommandError::client(format!("keep aborted records from the new group {name}"), error))
 }
 
 /// The configs that `of_letters` needs to take the dead letters of `topic`.

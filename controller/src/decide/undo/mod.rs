@@ -203,7 +203,7 @@ fn records(
     })
 }
 
-/// What remains of an undone change of a group.
+/// What remains of an undone change of a group: the change without the offsets that it has given back.
 fn without_offsets(change: &UndoableChange) -> Option<MetadataRecord> {
     let Loss::Offsets { group, is_reset, .. } = &change.loss else { return None };
     let loss = Loss::Offsets { group: group.clone(), is_reset: *is_reset, offsets: Vec::new() };

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use weir_client::{Admin, Isolation};
 use weir_private::groups::{BOOKMARK_SUFFIX, TOPIC_BOOKMARK_SUFFIX};
-use weir_protocol::ids::TopicPartition;
+use weir_protocol::ids::{TopicId, TopicPartition};
 use weir_protocol::ordered::Ordered;
 
 use super::bookmark::Bookmark;
@@ -100,6 +100,11 @@ impl<'a> Owner<'a> {
             Self::Topic(topic) => format!("{topic}{TOPIC_BOOKMARK_SUFFIX}"),
         }
     }
+
+    /// The transactional id of its appends, and the consumer group that holds their receipts.
+    pub fn receipt_group(self) -> String {
+        format!("{}.transaction", self.bookmark_group())
+    }
 }
 
 impl fmt::Display for Owner<'_> {
@@ -114,6 +119,11 @@ impl fmt::Display for Owner<'_> {
 /// The dead-letter topic in a group's settings.
 pub fn topic_in(settings: &[Setting]) -> Option<&str> {
     setting::value(settings, TOPIC_KEY).filter(|topic| !topic.is_empty())
+}
+
+/// The id of a topic whose partitions were looked up.
+pub(super) fn topic_id(admin: &Admin, topic: &str) -> TopicId {
+    admin.client().metadata().topics.get(topic).and_then(|topic| topic.id).unwrap_or_default()
 }
 
 /// The offsets that these partitions have.

@@ -141,7 +141,7 @@ impl<'a> Redrive<'a> {
             marker.unbegun.insert(partition.clone(), offsets.start);
         }
         let indexes = of_letters.iter().map(|it| it.partition.get()).collect();
-        let mut appender = Appender::new(admin, topic, indexes, &marker, options.at_least_once);
+        let mut appender = Appender::new(admin, topic, indexes, owner, options.at_least_once);
         if !options.dry_run {
             copies::refuse(admin, format!("send or discard dead letters of {owner}"), &[decisive]).await?;
             match appender.settle_receipts(&mut marker).await {
@@ -262,8 +262,8 @@ impl<'a> Redrive<'a> {
 
     async fn revive(&mut self, partition: &TopicPartition, is_sweep: bool, ways: &[Way]) -> Result<(), LetterError> {
         let (Owner::Queue(queue) | Owner::Topic(queue)) = self.owner;
-        let topic_id = self.admin.client().metadata().topics.get(&*partition.topic).and_then(|topic| topic.id);
-        let log = key_hash(format!("{} {partition}", topic_id.unwrap_or_default()).as_bytes()).get();
+        let topic_id = dead_letters::topic_id(self.admin, &partition.topic);
+        let log = key_hash(format!("{topic_id} {partition}").as_bytes()).get();
         let mut revivals = BTreeMap::new();
         for way in ways {
             let Way::Revive(target, letter) = way else { continue };

@@ -79,7 +79,7 @@ public final class JvmTools extends ToolCalls {
         tool("kafka-configs.brokers-described", line -> line.contains("timestamp.after") ? line : null, main, with("--describe", "--entity-type", "brokers", "--entity-default"));
         tool("kafka-configs.brokers-deleted", main, with("--alter", "--entity-type", "brokers", "--entity-default", "--delete-config", "log.message.timestamp.after.max.ms"));
         // The driver `java` compares the keys that only Weir has.
-        tool("kafka-configs.groups", line -> line.matches("\\s*share[.](backoff|delay|not[.]before|order)[.].*") ? null : line, main,
+        tool("kafka-configs.groups", line -> line.matches("\\s*share[.](backoff|delay|not[.]before|order|retention)[.].*") ? null : line, main,
             with("--describe", "--all", "--entity-type", "groups", "--entity-name", "tools-config-group"));
     }
 

@@ -1,7 +1,9 @@
 //! The limits on the memory of a core.
 
+use weir_private::settlement::MAX_UNFINISHED;
+
 use super::*;
-use crate::share::acquire::{MAX_BLOCKED, MAX_PAGES, MAX_UNFINISHED};
+use crate::share::acquire::{MAX_BLOCKED, MAX_PAGES};
 use crate::share::ledger::PAGE_OFFSETS;
 
 #[test]

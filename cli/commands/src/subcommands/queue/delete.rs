@@ -99,7 +99,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     if dead_letters::topic_in(&settings).is_some() {
         delete_group(admin, &Owner::Queue(name).bookmark_group()).await?;
         // Only a redrive that appends creates this group, and the user needs no right to it.
-        let receipts = receipt_group(name);
+        let receipts = Owner::Queue(name).receipt_group();
         if admin.list_groups().await.is_ok_and(|groups| groups.contains_key(&receipts))
             && let Err(error) = delete_group(admin, &receipts).await
         {
@@ -166,10 +166,6 @@ async fn sees_all_groups(admin: &Admin) -> Result<bool, CommandError> {
     Ok(answer.cluster_authorized_operations & (1 << Operation::Describe as i32) != 0)
 }
 
-fn receipt_group(queue: &str) -> String {
-    format!("{}.transaction", Owner::Queue(queue).bookmark_group())
-}
-
 /// The topics that anything but this queue uses, each with one use in words.
 async fn other_uses(admin: &Admin, name: &str) -> Result<BTreeMap<String, String>, CommandError> {
     let mut uses = BTreeMap::new();
@@ -186,7 +182,7 @@ async fn other_uses(admin: &Admin, name: &str) -> Result<BTreeMap<String, String
     }
     let names = readers::names(admin).await?;
     let groups = readers::other_groups(admin, &names.others).await?.into_iter();
-    let receipts = receipt_group(name);
+    let receipts = Owner::Queue(name).receipt_group();
     for (group, topics) in groups.filter(|(group, _)| !group.starts_with(DELIVERY_GROUP_PREFIX) && *group != receipts) {
         uses.extend(topics.iter().map(|topic| (topic.to_string(), format!("group {group} reads it"))));
     }

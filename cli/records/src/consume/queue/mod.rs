@@ -165,7 +165,7 @@ async fn check(admin: &Admin, plan: &QueuePlan) -> Result<(), CommandError> {
                 "there is no share group {group} yet: it begins where its share.auto.offset.reset says, by default at the end, \
                  and {create} would give it dead letters"
             ));
-            queue_start::isolate(admin, group).await;
+            queue_start::isolate(admin, group).await?;
         }
         _ if io::stderr().is_terminal() => remark(&format!("receiving records from queue {group}; Ctrl-C ends")),
         _ => {}

@@ -17,7 +17,7 @@ use weir_protocol::ids::TopicPartition;
 
 use crate::failure::{Failed, of_producer};
 use crate::queues::bookmark::Marker;
-use crate::queues::dead_letters::LetterError;
+use crate::queues::dead_letters::{LetterError, Owner, topic_id};
 
 /// The metadata of a receipt for the one letter before its offset. Any other receipt is for all letters before its offset.
 const SINGLE: &str = "single";
@@ -48,10 +48,10 @@ impl<'a> Appender<'a> {
         admin: &'a Admin,
         topic: &'a str,
         partitions: Vec<i32>,
-        marker: &Marker<'_>,
+        owner: Owner<'_>,
         at_least_once: bool,
     ) -> Self {
-        let id = format!("{}.transaction", marker.group);
+        let id = owner.receipt_group();
         Self { admin, topic, partitions, id, at_least_once, transaction: None, spent: BTreeMap::new() }
     }
 
@@ -173,8 +173,7 @@ impl<'a> Appender<'a> {
     }
 
     fn receipts(&self) -> GroupTopic<'_> {
-        let topic_id = self.admin.client().metadata().topics.get(self.topic).and_then(|topic| topic.id);
-        GroupTopic { group: &self.id, topic: self.topic, topic_id: topic_id.unwrap_or_default() }
+        GroupTopic { group: &self.id, topic: self.topic, topic_id: topic_id(self.admin, self.topic) }
     }
 
     fn failed(&self, error: ClientError) -> LetterError {

@@ -18,7 +18,7 @@ pub struct Report {
     pub dry_run: bool,
     /// Letters whose records are delivered again, or would be.
     pub sent: usize,
-    /// Those of them that are new records in their topics.
+    /// The part of `sent` that is appended to a topic, and not revived in a queue.
     pub appended: usize,
     /// The topics of all these records.
     pub topics: BTreeSet<String>,

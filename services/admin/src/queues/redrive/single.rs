@@ -7,7 +7,7 @@ use std::str::FromStr;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use weir_client::Admin;
-use weir_private::settlement::{Settled, Settlement};
+use weir_private::settlement::{MAX_UNFINISHED, Settled, Settlement};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::{Header, Record};
 
@@ -256,10 +256,15 @@ impl<'a> Single<'a> {
     ) -> Result<Redrive<'b>, SingleError> {
         let options = Options { max_batch_bytes: self.max_batch_bytes, at_least_once, ..Options::default() };
         let redrive = Box::pin(Redrive::new(admin, self.topic, owner, options)).await?;
-        if redrive.settled.is_settled(&self.partition(), self.place.offset) {
+        let partition = self.partition();
+        let earlier = redrive.unread.get(&partition).map_or(0..0, |unread| unread.start..self.place.offset);
+        if redrive.settled.is_settled(&partition, self.place.offset) {
             Err(SingleError::Settled)
         } else if !redrive.is_weir {
             Err(SingleError::Unsupported)
+        } else if redrive.settled.unsettled_in(&partition, earlier) >= MAX_UNFINISHED as i64 {
+            // The bookmark would refuse the mark after the record was sent.
+            Err(LetterError::Full.into())
         } else {
             Ok(redrive)
         }

@@ -100,8 +100,7 @@ impl From<LetterError> for Problem {
                 format_args!("{error}. Grant those rights, or choose “At least once”."),
             ),
             LetterError::TakenOver => Self::new(StatusCode::CONFLICT, error),
-            LetterError::OfDelivery { .. } | LetterError::Full => Self::input(error),
-            LetterError::NoTopic => Self::input(error),
+            LetterError::OfDelivery { .. } | LetterError::Full | LetterError::NoTopic => Self::input(error),
             LetterError::Shortened(_) => Self::coded(None, error),
         }
     }
