@@ -2,7 +2,7 @@
 //!
 //! Brokers (KIP-1191), Spring for Apache Kafka and Kafka Connect (KIP-298) each have headers of their own.
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use weir_client::NewRecord;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
@@ -95,7 +95,7 @@ impl<'a> Letter<'a> {
 
     /// The number of deliveries, if a broker wrote the letter.
     pub fn deliveries(&self) -> Option<u32> {
-        str::from_utf8(self.last(dead_letter::DELIVERY_COUNT)?).ok()?.parse().ok()
+        decimal(self.last(dead_letter::DELIVERY_COUNT)?)?.try_into().ok()
     }
 
     /// The reason why the record was given up, in the writer's words.
@@ -135,7 +135,7 @@ impl<'a> Letter<'a> {
     /// offsets. Some letters have neither a timestamp nor a copy, but no letter is older than its record.
     pub fn stands_for(&self, record: &Record) -> bool {
         match self.last(dead_letter::TIMESTAMP) {
-            Some(timestamp) => timestamp == record.timestamp.to_string().as_bytes(),
+            Some(timestamp) => decimal(timestamp) == Some(record.timestamp),
             None if self.has_copy() => {
                 let [copied, found] =
                     [self.record, record].map(|it| it.headers.iter().filter(|it| !self.is_own(&it.0)));
@@ -163,17 +163,15 @@ impl<'a> Letter<'a> {
     }
 
     fn of_origin(&self, field: &str) -> Option<&'a [u8]> {
-        let name = [self.dialect.origin, field].concat();
-        if !self.dialect.is_spring {
-            return self.last(&name);
-        }
-        self.record.headers.iter().find(|(found, _)| *found == name)?.1.as_deref()
+        let origin = self.dialect.origin.as_bytes();
+        let mut found = self.record.headers.iter().filter(|it| it.0.strip_prefix(origin) == Some(field.as_bytes()));
+        if self.dialect.is_spring { found.next() } else { found.next_back() }?.1.as_deref()
     }
 
     fn number(&self, field: &str) -> Option<i64> {
         let bytes = self.of_origin(field)?;
         let number = if !self.dialect.is_spring {
-            str::from_utf8(bytes).ok()?.parse().ok()?
+            decimal(bytes)?
         } else if let Ok(int) = bytes.try_into() {
             i64::from(i32::from_be_bytes(int))
         } else {
@@ -183,11 +181,19 @@ impl<'a> Letter<'a> {
     }
 }
 
-/// A copy that does not keep the memory of a whole batch alive.
+fn decimal(text: &[u8]) -> Option<i64> {
+    str::from_utf8(text).ok()?.parse().ok()
+}
+
+/// A copy that does not keep the memory of a whole batch alive. Its parts share one allocation.
 pub fn detached(record: &Record) -> Record {
-    let copy = |bytes: &Bytes| Bytes::copy_from_slice(bytes);
-    let headers = record.headers.iter().map(|(name, value)| (copy(name), value.as_ref().map(copy))).collect();
-    Record { key: record.key.as_ref().map(copy), value: record.value.as_ref().map(copy), headers, ..*record }
+    let mut buffer = BytesMut::with_capacity(size_bytes(record));
+    let mut copy = |bytes: &Bytes| {
+        buffer.extend_from_slice(bytes);
+        buffer.split().freeze()
+    };
+    let headers = record.headers.iter().map(|(name, value)| (copy(name), value.as_ref().map(&mut copy))).collect();
+    Record { key: record.key.as_ref().map(&mut copy), value: record.value.as_ref().map(copy), headers, ..*record }
 }
 
 /// The size of a record's content.

@@ -38,7 +38,7 @@ pub async fn unfinished(admin: &Admin, queue: &str, max: usize) -> Result<Vec<(T
             let Some(record) = reader.first_in(&partition, next..kept.end).await? else { break };
             next = record.offset + 1;
             if !finished.is_settled(&partition, record.offset) {
-                found.push((partition.clone(), detached(&record)));
+                found.push((partition.clone(), detached(record)));
                 taken += 1;
             }
         }

@@ -46,15 +46,16 @@ impl Reader {
         &mut self,
         partition: &TopicPartition,
         mut offsets: Range<i64>,
-    ) -> Result<Option<Record>, LetterError> {
+    ) -> Result<Option<&Record>, LetterError> {
         while !offsets.is_empty() {
             if self.partition.as_ref() != Some(partition) || !self.covered.contains(&offsets.start) {
                 self.fetch(partition, offsets.start).await?;
             }
-            match self.records.get(self.records.partition_point(|record| record.offset < offsets.start)) {
-                Some(record) => return Ok(offsets.contains(&record.offset).then(|| record.clone())),
-                None => offsets.start = self.covered.end,
+            let index = self.records.partition_point(|record| record.offset < offsets.start);
+            if index < self.records.len() {
+                return Ok(self.records.get(index).filter(|record| offsets.contains(&record.offset)));
             }
+            offsets.start = self.covered.end;
         }
         Ok(None)
     }

@@ -300,6 +300,7 @@ impl<'a> Redrive<'a> {
     ) -> Result<Vec<Record>, LetterError> {
         let mut letters = Vec::new();
         let mut bytes = 0;
+        let revives = self.revives();
         for _ in 0..MAX_REVIVED_LETTERS {
             if letters.len() >= wanted || bytes >= PORTION_BYTES {
                 break;
@@ -308,7 +309,7 @@ impl<'a> Redrive<'a> {
                 offsets.start = offsets.end;
                 break;
             };
-            match Letter::of(&found).filter(|letter| self.owner.has(letter)) {
+            match Letter::of(found).filter(|letter| self.owner.has(letter)) {
                 None => self.report.foreign += 1,
                 Some(_) if self.settled.is_settled(partition, found.offset) => {}
                 Some(letter) => {
@@ -324,9 +325,9 @@ impl<'a> Redrive<'a> {
                         break;
                     }
                     // A letter without a copy may stand for a large record.
-                    let is_small = letter.has_copy() || self.revives();
-                    bytes += if is_small { letter::size_bytes(&found) } else { PORTION_BYTES / 8 };
-                    letters.push(letter::detached(&found));
+                    let is_small = letter.has_copy() || revives;
+                    bytes += if is_small { letter::size_bytes(found) } else { PORTION_BYTES / 8 };
+                    letters.push(letter::detached(found));
                 }
             }
             offsets.start = found.offset + 1;
@@ -377,7 +378,7 @@ impl<'a> Redrive<'a> {
             let wanted = offset.max(kept.start)..offset.saturating_add(1).min(kept.end);
             there = self.originals.first_in(&target, wanted).await?;
         }
-        let record = match there.as_ref().filter(|record| letter.stands_for(record)) {
+        let record = match there.filter(|record| letter.stands_for(record)) {
             Some(original) if may_revive => {
                 let key = original.key.as_deref().map(key_hash);
                 let revived = RevivedLetter { offset: found.offset, written_ms: found.timestamp, record: offset, key };

@@ -89,7 +89,7 @@ impl<'a> Screen<'a> {
         let mut later = LaterRecords::new(false);
         let mut bytes = 0;
         while bytes < MAX_KEY_BYTES {
-            let Some(found) = self.letters.first_in(partition, offsets.clone()).await? else { break };
+            let Some(found) = self.letters.first_in(partition, offsets.clone()).await?.cloned() else { break };
             offsets.start = found.offset + 1;
             if let Some(origin) = self.keyed_origin(&found) {
                 bytes += KEY_OVERHEAD_BYTES + found.key.as_ref().map_or(0, |key| key.len());
@@ -102,7 +102,7 @@ impl<'a> Screen<'a> {
             let mut unread = start.max(kept.start)..kept.end;
             while let Some(record) = self.records.first_in(&source, unread.clone()).await? {
                 unread.start = record.offset + 1;
-                later.see(source.partition.get(), &record);
+                later.see(source.partition.get(), record);
             }
         }
         let kept = dead_letters::kept(self.admin, &partitions, Isolation::ReadCommitted).await?;

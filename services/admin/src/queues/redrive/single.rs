@@ -205,7 +205,7 @@ impl<'a> Single<'a> {
         kept.filter(|it| it.contains(&place.offset)).ok_or(SingleError::Absent)?;
         let mut reader = Reader::new(admin, LETTER_ISOLATION, max_batch_bytes);
         let record = reader.first_in(&partition, place.offset..place.offset + 1).await?.ok_or(SingleError::Absent)?;
-        Ok(Self { topic, place, record, max_batch_bytes })
+        Ok(Self { topic, place, record: record.clone(), max_batch_bytes })
     }
 
     /// Finds the way back of the letter's record.
@@ -282,8 +282,8 @@ impl<'a> Single<'a> {
         let mut next = kept.start.max(self.place.offset + 1).max(kept.end - MAX_LATER_OFFSETS);
         let mut reader = Reader::new(admin, LETTER_ISOLATION, self.max_batch_bytes);
         while let Some(record) = reader.first_in(&partition, next..kept.end).await? {
-            if is_wanted(&record) {
-                return Ok(Some(record));
+            if is_wanted(record) {
+                return Ok(Some(record.clone()));
             }
             next = record.offset + 1;
         }
