@@ -3,9 +3,11 @@
 import json
 
 import pytest
+from confluent_kafka.admin import NewTopic
 from harness import eventually, unique
 from test_letters import dead, values, work
 from test_queues import queue_with
+from test_topics import create
 
 QUICK_RETENTION = {"log.retention.check.interval.ms": 100}
 
@@ -76,6 +78,36 @@ def test_retention_waits_for_unfinished_jobs_and_unsettled_letters(new_cluster, 
     cluster.weir("queue", "redrive", queue)
     assert work(cluster, queue) == ["a"]
     eventually(lambda: values(cluster, f"dlq.{queue}") == [] and cluster.weir("health", check=False).returncode == 0)
+
+
+def short_lived_queue(cluster, replicas):
+    """A queue with the job `a`, whose topic keeps no finished job."""
+    queue = unique("jobs")
+    create(cluster, [NewTopic(queue, 1, replica_assignment=[replicas], config={"retention.ms": "1"})])
+    cluster.weir("queue", "create", queue)
+    cluster.settle()
+    cluster.produce(queue, ["a"])
+    return queue
+
+
+def test_a_follower_keeps_a_dead_job_that_its_leader_can_revive(new_cluster):
+    cluster = new_cluster(nodes=3, settings=QUICK_RETENTION, by_node={1: {"log.retention.check.interval.ms": 3_600_000}})
+    # The leader applies retention once after its start, and then no more.
+    first = unique()
+    create(cluster, [NewTopic(first, 1, replica_assignment=[[1]], config={"retention.ms": "1"})])
+    cluster.produce(first, ["a"])
+    eventually(lambda: values(cluster, first) == [])
+    queue = short_lived_queue(cluster, [1, 2, 3])
+    cluster.weir("consume", "--queue", queue, "--max", 1, "--exec", "exit 65")
+    eventually(lambda: dead(cluster, queue) == 1)
+    for follower in (2, 3):
+        # Once this queue's finished job is gone, the follower has heard of the other one too.
+        witness = short_lived_queue(cluster, [follower])
+        assert work(cluster, witness) == ["a"]
+        eventually(lambda witness=witness: values(cluster, witness) == [])
+    assert cluster.json("queue", "redrive", queue)["appended"] == 0
+    cluster.nodes[1].stop()
+    assert work(cluster, queue) == ["a"]
 
 
 def test_a_worker_does_not_create_a_group_from_which_it_cannot_keep_aborted_records(secured):
