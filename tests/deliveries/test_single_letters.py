@@ -7,6 +7,9 @@ from harness import eventually
 from rig import described, rows, shows
 from test_redrive import MASK, counted, events, redrive, stored
 
+# A record that is no JSON becomes a letter. With a mask it would be encrypted, and could not go back to its topic.
+FILTER = ("--filter", '{"value": {"n": [1]}}')
+
 
 def letter(cluster, name, action, place, *options):
     return cluster.weir("dead-letter", action, place, "--delivery", name, *options, check=False)
@@ -58,10 +61,10 @@ def test_a_letter_neither_replaces_a_newer_row_nor_undoes_an_erasure(laptop):
 
 
 def test_the_letters_of_a_deleted_delivery_go_to_their_topic_although_a_new_one_has_its_name(laptop, endpoint):
-    name = deliver(laptop, ["bad 0", "bad 1"], "--http", endpoint.url, *MASK)
+    name = deliver(laptop, ["bad 0", "bad 1"], "--http", endpoint.url, *FILTER)
     counted(laptop, name, dead_letters=2)
     laptop.weir("delivery", "delete", name, "--yes")
-    laptop.weir("delivery", "create", name, "--from", "latest", "--wait", "0s", "--http", endpoint.url, *MASK)
+    laptop.weir("delivery", "create", name, "--from", "latest", "--wait", "0s", "--http", endpoint.url, *FILTER)
     source = ["--topic", f"{name}.dead-letters"]
     assert "with --topic" in letter(laptop, name, "retry", 0).stderr
     laptop.weir("dead-letter", "discard", 1, *source, "--yes")
@@ -74,7 +77,7 @@ def test_the_letters_of_a_deleted_delivery_go_to_their_topic_although_a_new_one_
 
 
 def test_a_discarded_letter_stays_so_after_its_delivery_is_deleted(laptop, endpoint):
-    name = deliver(laptop, ["bad 0", "bad 1"], "--http", endpoint.url, *MASK)
+    name = deliver(laptop, ["bad 0", "bad 1"], "--http", endpoint.url, *FILTER)
     counted(laptop, name, dead_letters=2)
     assert letter(laptop, name, "discard", 1, "--yes").returncode == 0
     laptop.weir("delivery", "delete", name, "--yes")
