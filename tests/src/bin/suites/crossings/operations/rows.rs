@@ -36,7 +36,7 @@ struct Table<'a> {
 
 /// Removes the mask that cannot be applied to text, and redrives twice.
 pub(super) fn redrive(stage: &Stage, random: &mut StdRng) -> Outcome {
-    with_table(stage, random, "--omit card", |table, random| {
+    with_table(stage, random, "--omit card --optional-masks", |table, random| {
         table.until_it_has(|record| record.key != TEXT)?;
         stage.insist(&format!("delivery alter {} --unset omit", table.name))?;
         let line = format!("delivery redrive {}", table.name);
@@ -49,7 +49,7 @@ pub(super) fn redrive(stage: &Stage, random: &mut StdRng) -> Outcome {
 
 /// Discards the first dead letter, retries the second, and redrives the rest.
 pub(super) fn single_letters(stage: &Stage, random: &mut StdRng) -> Outcome {
-    with_table(stage, random, "--omit card", |table, random| {
+    with_table(stage, random, "--omit card --optional-masks", |table, random| {
         let name = table.name;
         table.until_it_has(|record| record.key != TEXT)?;
         let partition = Partition::new(&stage.bootstrap(), &format!("{name}.dead-letters"), 0);
