@@ -2,6 +2,7 @@
 
 import io
 import json
+import math
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from random import Random
@@ -9,6 +10,7 @@ from uuid import UUID
 
 import fastavro
 import feeds
+import polars
 import pytest
 import rig
 from harness import eventually, register
@@ -243,3 +245,19 @@ def test_a_query_fails_at_a_column_that_lacks_values_and_a_misspelt_declaration_
         assert (failed.returncode, failed.stdout) == (1, "")
         assert total(failed.stderr[failed.stderr.index("coalesce") : failed.stderr.index(" instead")]) == (expected, "")
     assert total("id")[1] == ""
+
+
+def test_an_old_reader_opens_floats_and_no_bound_hides_a_row(laptop):
+    feed, ids = Feed(laptop), [UUID(int=1), UUID(int=1 << 127)]
+    feed.start("--column", "id=uuid")
+    types = {"id": "string", "total": "double", "weight": "float"}
+    feed.produce(*(feed.avro(types, {"id": str(it), "total": 2.5, "weight": kg}) for it, kg in zip(ids, [1, math.nan], strict=True)))
+    rig.rows(laptop, feed.name, 2)
+    files = [task.file for task in rig.table(laptop, feed.name).scan().plan_files()]
+    read = polars.scan_parquet([it.file_path.removeprefix("file://") for it in files])
+    assert read.filter(polars.col("total") == 2.5).collect().height == 2
+    # NaN is the greatest float in both engines.
+    assert read.filter(polars.col("weight") > 2).collect().height == 1
+    assert feed.query("SELECT id FROM t WHERE weight > 2") == [(ids[1],)]
+    column = rig.table(laptop, feed.name).schema().find_field("id").field_id
+    assert not any(column in it.lower_bounds or column in it.upper_bounds for it in files)

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `schema` | a table's columns as Parquet's types, with their ids |
 //! | `checksum` | the checksum by which our files are known |
+//! | `footer` | the corrections that common readers need |
 //! | `stats` | Iceberg's statistics, from those in a footer |
 //! | `output` | a file that is being written, and its encodings |
 //! | `write` | from rows in memory to a file |
@@ -17,6 +18,7 @@
 
 mod checksum;
 mod deletes;
+mod footer;
 mod input;
 mod merge;
 mod output;

@@ -11,7 +11,7 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::SchemaDescriptor;
 
 use super::deletes::{DELETED_FILE_ID, DELETED_POSITION_ID};
-use super::{ColumnStats, ParquetError, checksum, schema, stats};
+use super::{ColumnStats, ParquetError, checksum, footer, schema, stats};
 use crate::types::{Physical, Schema, names};
 
 /// A column whose distinct values exceed this goes on without a dictionary, which spares the hashing of unique values.
@@ -71,12 +71,14 @@ pub(super) fn begin(schema: &Schema, codec: Codec) -> Result<Output, ParquetErro
     Ok(Output::new(Vec::new(), message, properties.build().into())?)
 }
 
-pub(super) fn finish(output: Output, schema: &Schema) -> Result<Written, ParquetError> {
+pub(super) fn finish(mut output: Output, schema: &Schema) -> Result<Written, ParquetError> {
     let groups = output.flushed_row_groups();
     let rows = groups.iter().map(|group| group.num_rows() as u64).sum();
     let split_offsets = groups.iter().filter_map(|group| group.file_offset()).map(i64::unsigned_abs).collect();
     let columns = stats::of_file(schema, groups);
-    let mut bytes = output.into_inner()?;
+    let metadata = output.finish()?;
+    let mut bytes = std::mem::take(output.inner_mut());
+    footer::correct(&mut bytes, metadata, schema)?;
     checksum::fill_in(&mut bytes);
     bytes.shrink_to_fit();
     Ok(Written { bytes: bytes.into(), rows, columns, split_offsets })

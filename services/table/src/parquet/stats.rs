@@ -53,7 +53,8 @@ fn of_column<'a>(primitive: Primitive, chunks: impl Iterator<Item = &'a ColumnCh
         column.values += values;
         column.nulls += nulls;
         column.nans = column.nans.map(|sum| sum + nans);
-        if values > nulls + nans {
+        // Iceberg's Java library compares UUIDs as signed numbers, and would skip the file.
+        if values > nulls + nans && primitive != Primitive::Uuid {
             bounds.extend([stats.min_bytes_opt()?, stats.max_bytes_opt()?]);
         }
     }

@@ -1,7 +1,7 @@
 //! Files as the library's reader of rows sees them.
 
 use bytes::Bytes;
-use parquet::basic::Compression;
+use parquet::basic::{ColumnOrder, Compression};
 use parquet::file::reader::{FileReader, SerializedFileReader};
 
 use super::write::write_columns;
@@ -160,4 +160,20 @@ fn any_flipped_bit_and_any_cut_is_an_error() {
             assert!(matches!(add(bad), Err(ParquetError::Foreign | ParquetError::Damaged)));
         }
     }
+}
+
+#[test]
+fn a_footer_has_only_the_orders_and_bounds_that_every_reader_understands() {
+    let has_bounds = |file: &Written| {
+        let metadata = reader(file).metadata().clone();
+        assert!(matches!(metadata.file_metadata().column_order(0), ColumnOrder::TYPE_DEFINED_ORDER(_)));
+        (metadata.row_group(0).column(0).statistics().is_some(), bounds(file).is_some())
+    };
+    assert_eq!(has_bounds(&single("double", Values::Double(vec![2.5, 1.0]), 2)), (true, true));
+    let with_nan = single("float", Values::Float(vec![2.5, f32::NAN]), 2);
+    assert_eq!(has_bounds(&with_nan), (false, true));
+    let id = single("uuid", Values::Fixed { data: vec![0x80; 16].into(), length: 16 }, 1);
+    assert_eq!(has_bounds(&id), (false, false));
+    assert_eq!(has_bounds(&merged(vec![leaf(1, "a", "uuid")], &[&id, &id]).unwrap()), (false, false));
+    assert_eq!(rows(&merged(vec![leaf(1, "a", "float")], &[&with_nan]).unwrap()), rows(&with_nan));
 }
