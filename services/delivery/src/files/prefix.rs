@@ -51,7 +51,7 @@ pub(super) fn folder(
     Ok(folder)
 }
 
-/// Escapes as Hive does. Engines skip a folder whose name begins with `.` or `_`.
+/// Escapes as Hive does. Engines skip a folder whose name begins with `.` or `_`, and Azure forbids one that ends with `.`.
 fn append(value: &[u8], name: &mut String) {
     if value.is_empty() {
         return name.push_str(if name.ends_with('=') { HIVE_NULL } else { "unknown" });
@@ -59,10 +59,12 @@ fn append(value: &[u8], name: &mut String) {
     let start = name.len();
     let mut short_end = start;
     let chunks = value.utf8_chunks();
-    for piece in chunks.flat_map(|it| it.valid().chars().map(Ok).chain(it.invalid().iter().map(Err))) {
+    let mut pieces = chunks.flat_map(|it| it.valid().chars().map(Ok).chain(it.invalid().iter().map(Err))).peekable();
+    while let Some(piece) = pieces.next() {
         match piece {
             Ok(letter) if letter.is_alphanumeric() || letter == '-' => name.push(letter),
-            Ok(letter @ ('.' | '_')) if name.len() > start => name.push(letter),
+            Ok('.') if name.len() > start && pieces.peek().is_some() => name.push('.'),
+            Ok('_') if name.len() > start => name.push('_'),
             Ok(letter) => hex("%", letter.encode_utf8(&mut [0; 4]).as_bytes(), name),
             Err(byte) => hex("%", &[*byte], name),
         }
@@ -96,7 +98,8 @@ mod tests {
             let mut name = String::new();
             append(&value, &mut name);
             assert!((1..=MAX_FOLDER_VALUE_BYTES).contains(&name.len()), "{name}");
-            assert!(!name.starts_with(['.', '_']) && !name.contains(['/', '\\', '\0', '=', '*']), "{name}");
+            assert!(!name.starts_with(['.', '_']) && !name.ends_with('.'), "{name}");
+            assert!(!name.contains(['/', '\\', '\0', '=', '*']), "{name}");
             assert_eq!(*seen.entry(name).or_insert(value.clone()), value);
         }
     }
