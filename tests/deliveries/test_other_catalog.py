@@ -21,8 +21,8 @@ class Scene:
         self.cluster, self.s3, self.lake, self.count = cluster, s3, Lake(s3), 0
         self.topic, self.front, self.back = cluster.topic(partitions=2), new_endpoint(self.lake), new_endpoint(self.lake)
 
-    def create(self, *options, check=True):
-        target = ["--table", "--table-name", NAME, "--interval", "1s", "--catalog", self.front.url, *self.s3.options()]
+    def create(self, *options, check=True, endpoint=None):
+        target = ["--table", "--table-name", NAME, "--interval", "1s", "--catalog", self.front.url, *self.s3.options(endpoint)]
         return self.cluster.weir("delivery", "create", self.topic, *target, "--wait", "0s", *options, check=check)
 
     def write(self, **fields):

@@ -58,6 +58,11 @@ pub fn aws_host(service: &str, region: &str) -> String {
     format!("{service}.{region}.amazonaws.com{}", if region.starts_with("cn-") { ".cn" } else { "" })
 }
 
+/// The service, if `url` is one of AWS's Iceberg catalogs.
+pub(crate) fn aws_catalog(url: &Url) -> Option<&'static str> {
+    ["glue", "s3tables"].into_iter().find(|service| region_of_own_endpoint(url, service).is_some())
+}
+
 /// The node's bucket, if it is at AWS. The keys of another store mean nothing there.
 fn bucket(node: &Node) -> Option<&S3Config> {
     let config = node.s3_bucket()?;
@@ -84,6 +89,13 @@ fn region_of_own_endpoint<'a>(url: &'a Url, service: &str) -> Option<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_catalogs_of_aws_are_known_by_their_hosts() {
+        let hosts = ["glue.eu-west-1.amazonaws.com", "s3tables.us-east-1.amazonaws.com", "glue.shop.test"];
+        let services = hosts.map(|host| aws_catalog(&format!("https://{host}/iceberg").parse().unwrap()));
+        assert_eq!(services, [Some("glue"), Some("s3tables"), None]);
+    }
 
     #[test]
     fn only_the_services_own_host_counts_as_aws() {

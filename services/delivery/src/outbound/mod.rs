@@ -18,7 +18,7 @@ use weir_client::http::{self, HttpClient, HttpError, Limits, Request, Response, 
 use crate::halt::Halt;
 use crate::job::Node;
 pub use aws::aws_host;
-pub(crate) use aws::aws_region;
+pub(crate) use aws::{aws_catalog, aws_region};
 pub(crate) use login::Login;
 
 const MAX_CONNECT_TIME: Duration = Duration::from_secs(10);

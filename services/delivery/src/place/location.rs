@@ -53,6 +53,11 @@ impl<'a> Location<'a> {
     }
 }
 
+/// Whether the folder is the storage of a table in Amazon S3 Tables, which has neither listings nor deletions.
+pub(crate) fn is_in_s3_tables(url: &str) -> bool {
+    matches!(Location::parse(url), Ok(Location::S3 { bucket, .. }) if bucket.ends_with("--table-s3"))
+}
+
 /// The way from `own`, the top of Weir's objects, to `path`; `None` if the two lie apart.
 ///
 /// A table removes unknown files, so a place above Weir's objects is refused like one among them.

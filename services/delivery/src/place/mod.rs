@@ -18,6 +18,7 @@ use uuid::Uuid;
 use weir_bucket::{BucketConfig, BucketError, CloudBucket, Fault, Provider};
 use weir_client::http::Limits;
 
+pub(crate) use self::location::is_in_s3_tables;
 use self::location::{Location, resolved, within_own};
 pub(crate) use self::partial::remove_partial_uploads;
 use crate::Folder;

@@ -49,6 +49,7 @@ pub(super) async fn check(node: &Arc<Node>, definition: &Definition, settings: &
     let found = loaded.as_ref().map(|it| &*it.metadata);
     if let Some((ledger, loaded)) = admit(&entry, settings, found, &living)?.zip(loaded.as_ref())
         && ledger.is_vacant()
+        && !place::is_in_s3_tables(&loaded.metadata.location)
     {
         place::try_out(&Identity::of(loaded).store(node, settings)?.folder).await?;
     }
@@ -149,7 +150,7 @@ async fn declare(table: &Table) -> Result<(), Halt> {
         // Only a record tells which message of a Protobuf file the topic holds.
         && schema.format() != Format::Protobuf
         && rows.declare(&schema, &[]).is_ok()
-        && let Ok(united) = base.schema().union(&rows.schema(), base.last_column_id)
+        && let Ok(united) = layout::united(&base, &rows.schema())
         && united != *base.schema()
     {
         layout::due_spec(&base, &united, table.settings())?;

@@ -14,7 +14,7 @@ use weir_table::parquet::{self, Codec, ParquetError};
 
 use super::attempts::Attempts;
 use super::buffer::Buffer;
-use super::layout::due_spec;
+use super::layout::{self, due_spec};
 use super::ledger::Ledger;
 use super::mirror::Mirror;
 use super::store::MAX_REQUESTS;
@@ -92,7 +92,7 @@ async fn make_room(table: &Table, buffer: &Buffer) -> Result<Option<Arc<Metadata
         if !ledger.ends_at(&buffer.from) {
             return Ok(None);
         }
-        let commit = match metadata.schema().union(&needed, metadata.last_column_id) {
+        let commit = match layout::united(&metadata, &needed) {
             // Another flush was first to give a column its type. A second reading sets the unfit records aside.
             Err(_) if metadata.current_schema_id != buffer.schema_id => return Ok(None),
             Err(conflict) => return Err(Halt::wait(conflict, "rename or drop that column")),

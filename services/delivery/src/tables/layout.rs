@@ -8,10 +8,11 @@ use std::slice;
 use weir_table::iceberg::metadata::{FIRST_PARTITION_FIELD_ID, Metadata, PartitionSpec};
 use weir_table::iceberg::{Term, Transform, Unbound};
 use weir_table::mask::Rule;
-use weir_table::types::{Period, Schema, names};
+use weir_table::types::{Conflict, Period, Schema, names};
 
 use super::register::{OTHER_NAME, refusal, table_of};
 use crate::halt::Halt;
+use crate::place::is_in_s3_tables;
 use crate::settings::{Settings, TableSettings};
 
 /// The spec of a new table. It has no fields while a column is missing.
@@ -20,6 +21,12 @@ pub(super) fn first_spec(schema: &Schema, settings: &TableSettings) -> Partition
     let terms = settings.partition_by.as_deref().unwrap_or(if settings.is_mirror { &[] } else { &by_day });
     let spec = PartitionSpec::of_terms(terms, schema, FIRST_PARTITION_FIELD_ID);
     spec.unwrap_or(PartitionSpec { spec_id: 0, fields: Vec::new() })
+}
+
+/// The table's schema with the columns of `needed`. Athena shows no table of S3 Tables that has a column with a capital.
+pub(super) fn united(table: &Metadata, needed: &Schema) -> Result<Schema, Conflict> {
+    let lowered = is_in_s3_tables(&table.location).then(|| needed.clone().in_lower_case());
+    table.schema().union(lowered.as_ref().unwrap_or(needed), table.last_column_id)
 }
 
 /// The terms that the table still lacks.
@@ -90,7 +97,7 @@ pub(super) fn retyped(table: &Metadata, settings: &TableSettings) -> Result<Sche
 
 /// Refuses an empty table of a user's, if Weir cannot write its partitions or add the columns `ours`.
 pub(super) fn check_adoption(found: &Metadata, ours: &Schema, settings: &TableSettings) -> Result<(), Halt> {
-    if let Err(conflict) = found.schema().union(ours, found.last_column_id) {
+    if let Err(conflict) = united(found, ours) {
         let cause = format!("does not fit Weir's columns ({conflict})");
         return Err(refusal(settings, &cause, "rename or drop that column"));
     }

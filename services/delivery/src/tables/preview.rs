@@ -122,7 +122,7 @@ pub(super) async fn preview(
 fn with_room(loaded: &Loaded, buffer: &Buffer) -> Result<Loaded, Halt> {
     let Loaded { url, metadata } = loaded;
     let needed = if buffer.intake.is_some() { with_stamps(&buffer.rows.schema()) } else { buffer.rows.schema() };
-    let united = metadata.schema().union(&needed, metadata.last_column_id);
+    let united = super::layout::united(metadata, &needed);
     let united = united.map_err(|conflict| Halt::wait(conflict, "rename or drop that column"))?;
     let holds = "a commit fits the version that it was made for";
     let mut next = Commit::of_schema(metadata, united).apply(metadata, url, now_ms()).expect(holds);

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use super::catalog::forget;
+use super::catalog::{Removed, forget};
 use super::ledger::Ledger;
 use super::register::{Identity, MayRead, Registered, catalog_of, refusal, table_of};
+use super::store::Store;
 use crate::halt::Halt;
 use crate::job::{Definition, KeyForms, Node};
 use crate::place;
@@ -37,6 +38,8 @@ pub(crate) async fn purge(
         }
         catalog => catalog?,
     };
+    let mut is_dropped = false;
+    let mut shares_files = false;
     // A table of Weir's catalog can be removed even if its files are lost.
     if !entry.is_own || entry.identity.is_none() {
         let loaded = catalog.load().await?.filter(|table| match &entry.identity {
@@ -50,24 +53,37 @@ pub(crate) async fn purge(
             let cause = format!("has passed to the delivery {}", heir.definition.name);
             return Err(refusal(table_of(&settings), &cause, "purge that one first"));
         }
-        marked.identity = loaded.as_ref().map(Identity::of);
+        is_dropped = loaded.is_none();
+        shares_files = loaded.as_ref().is_some_and(|it| !it.metadata.may_be_cleaned());
+        // A missing table may have been renamed. Its files are deleted only if an earlier purge has found it.
+        marked.identity = loaded.as_ref().map(Identity::of).or(entry.identity.clone().filter(|_| entry.is_purging));
     }
+    let table = marked.identity.as_ref().map(|identity| identity.uuid);
+    marked.identity.take_if(|_| shares_files);
     replace(node, &entry, Some(&marked)).await?;
-    if let Some(identity) = &marked.identity {
-        catalog.remove(identity.uuid).await?;
-        if entry.is_own {
-            // The folder may hold a user's files too.
-            let store = identity.store(node, &settings)?;
-            place::remove_partial_uploads(node, &store.folder).await?;
-            for folder in ["data", "metadata"] {
-                let names = store.folder.list(folder).await?.into_iter().map(|file| file.name);
-                let ours = names.filter(|name| store.birth(name).is_some() || store.metadata_number(name).is_some());
-                store.folder.delete(&ours.collect::<Vec<_>>()).await?;
-            }
-        }
+    let removed = match table.filter(|_| !is_dropped) {
+        Some(table) => catalog.remove(table).await?,
+        None => Removed::WithoutFiles,
+    };
+    if let Some(identity) = marked.identity.as_ref().filter(|_| removed == Removed::WithoutFiles) {
+        delete_own_files(node, &identity.store(node, &settings)?).await?;
     }
     replace(node, &marked, None).await?;
     Ok(true)
+}
+
+/// The folder may hold a user's files too.
+async fn delete_own_files(node: &Node, store: &Store) -> Result<(), Halt> {
+    if place::is_in_s3_tables(store.folder.url()) {
+        return Ok(());
+    }
+    place::remove_partial_uploads(node, &store.folder).await?;
+    for folder in ["data", "metadata"] {
+        let names = store.folder.list(folder).await?.into_iter().map(|file| file.name);
+        let ours = names.filter(|name| store.birth(name).is_some() || store.metadata_number(name).is_some());
+        store.folder.delete(&ours.collect::<Vec<_>>()).await?;
+    }
+    Ok(())
 }
 
 async fn replace(node: &Node, old: &Registered, new: Option<&Registered>) -> Result<(), Halt> {
@@ -77,10 +93,10 @@ async fn replace(node: &Node, old: &Registered, new: Option<&Registered>) -> Res
         }
         match new {
             Some(new) => state.put(&old.key, new),
-            None => {
-                state.delete(&old.key);
-                old.identity.iter().for_each(|identity| state.delete(KeyForms::key_of_table(identity.uuid)));
-            }
+            None => state.delete(&old.key),
+        }
+        if let Some(identity) = old.identity.as_ref().filter(|_| new.is_none_or(|new| new.identity.is_none())) {
+            state.delete(KeyForms::key_of_table(identity.uuid));
         }
         Ok(())
     });

@@ -86,6 +86,19 @@ impl Schema {
         self.fields.iter().any(|field| field.source() == OFFSET && field.doc.as_deref() != Some(MAPPING_DOC))
     }
 
+    /// The same with names in lower case, wherever a comment ties the column to its field.
+    #[must_use]
+    pub fn in_lower_case(mut self) -> Self {
+        fn lower(field: &mut Field) {
+            if field.doc.as_deref().is_some_and(|doc| doc.contains(SOURCE_OPENING)) {
+                field.name = field.name.to_lowercase();
+            }
+            field.kind.children_mut().iter_mut().for_each(lower);
+        }
+        self.fields.iter_mut().for_each(lower);
+        self
+    }
+
     /// The id of the outermost column with this source.
     pub fn id_of(&self, source: &str) -> Option<i32> {
         self.fields.iter().find(|field| field.source() == source).map(|field| field.id)

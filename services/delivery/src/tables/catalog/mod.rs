@@ -44,6 +44,13 @@ pub(crate) enum Committed {
     Conflict,
 }
 
+/// The outcome of dropping a table.
+#[derive(PartialEq, Eq)]
+pub(crate) enum Removed {
+    WithFiles,
+    WithoutFiles,
+}
+
 pub(crate) struct Catalog(Kind);
 
 enum Kind {
@@ -103,10 +110,10 @@ impl Catalog {
         }
     }
 
-    /// Drops the table. A user's catalog is asked to delete its files; those of Weir's are left to the caller.
-    pub(crate) async fn remove(&self, table: Uuid) -> Result<(), Halt> {
+    /// Drops the table. A user's catalog is asked to delete its files.
+    pub(crate) async fn remove(&self, table: Uuid) -> Result<Removed, Halt> {
         match &self.0 {
-            Kind::Own(own) => own.remove(table).await,
+            Kind::Own(own) => own.remove(table).await.map(|()| Removed::WithoutFiles),
             Kind::Rest(rest) => rest.remove().await,
         }
     }

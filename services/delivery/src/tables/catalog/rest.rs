@@ -1,4 +1,6 @@
 //! A user's catalog, by Iceberg's REST protocol. It may neither send the node to another address nor hand it credentials.
+//!
+//! Catalogs differ in two answers: Glue gives a table no location, and Glue and Polaris refuse to delete a table's files.
 
 use std::sync::Arc;
 
@@ -6,12 +8,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use serde_json::value::RawValue;
 use tokio::sync::OnceCell;
+use weir_bucket::{BucketConfig, TABLES_FOLDER};
 use weir_client::http::{Method, Response, StatusCode, Url};
 use weir_table::iceberg::metadata::{FORMAT_VERSION, Metadata, NewTable};
 use weir_table::iceberg::update::Commit;
 
 use super::session::{Session, is_missing};
-use super::{Committed, Loaded};
+use super::{Committed, Loaded, Removed};
 use crate::halt::Halt;
 use crate::job::Node;
 use crate::settings::{CatalogSettings, TableSettings};
@@ -25,6 +28,8 @@ pub(super) struct Rest {
     namespace: String,
     name: String,
     location: Option<String>,
+    /// The table's folder in the cluster's bucket, for a catalog that has no location to give.
+    own_location: Option<String>,
     /// The path of the warehouse's namespaces, once the catalog has told it.
     namespaces: OnceCell<String>,
 }
@@ -72,6 +77,7 @@ impl Rest {
             namespace: table.namespace.clone(),
             name: table.name.clone(),
             location: table.to.clone(),
+            own_location: own_location(node, table),
             namespaces: OnceCell::new(),
         })
     }
@@ -86,8 +92,19 @@ impl Rest {
         table.properties.insert("format-version".to_owned(), FORMAT_VERSION.to_string());
         // The catalog writes the metadata files, and would keep them all.
         table.properties.insert("write.metadata.delete-after-commit.enabled".to_owned(), "true".to_owned());
-        let creation = Creation { name: &self.name, location: self.location.as_deref(), stage_create: false, table };
-        self.make("make the table", &[&self.namespace_path(), "tables"], to_json(&creation)).await
+        let mut creation =
+            Creation { name: &self.name, location: self.location.as_deref(), stage_create: false, table };
+        let url = self.url(&[&self.namespace_path(), "tables"]).await?;
+        let mut answer = self.session.send(Method::POST, url.clone(), Some(to_json(&creation))).await?;
+        if answer.status == StatusCode::BAD_REQUEST && creation.location.is_none() {
+            let Some(own) = &self.own_location else {
+                let next = "if the catalog needs a location, as Glue does, delete the delivery and create it with --to";
+                return self.made("make the table", &answer).map_err(|halt| Halt::wait(halt.cause, next));
+            };
+            creation.location = Some(own);
+            answer = self.session.send(Method::POST, url, Some(to_json(&creation))).await?;
+        }
+        self.made("make the table", &answer)
     }
 
     /// Makes only the missing levels, since the user may have the right to make tables and not namespaces.
@@ -103,7 +120,8 @@ impl Rest {
         }
         for depth in existing + 1..=levels.len() {
             let body = json!({"namespace": levels[..depth], "properties": {}});
-            self.make("make the namespace", &[], to_json(&body)).await?;
+            let answer = self.session.send(Method::POST, self.url(&[]).await?, Some(to_json(&body))).await?;
+            self.made("make the namespace", &answer)?;
         }
         Ok(())
     }
@@ -120,17 +138,24 @@ impl Rest {
         self.loaded("commit", &answer).map(|_| Committed::Yes)
     }
 
-    pub(super) async fn remove(&self) -> Result<(), Halt> {
-        let mut url = self.table_url().await?;
-        url.set_query(Some("purgeRequested=true"));
-        let answer = self.session.send(Method::DELETE, url, None).await?;
-        if is_missing(&answer) { Ok(()) } else { self.session.check("drop the table", &answer) }
+    pub(super) async fn remove(&self) -> Result<Removed, Halt> {
+        let url = self.table_url().await?;
+        let mut purging = url.clone();
+        purging.set_query(Some("purgeRequested=true"));
+        let mut answer = self.session.send(Method::DELETE, purging, None).await?;
+        let mut removed = Removed::WithFiles;
+        if matches!(answer.status, StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN) {
+            (answer, removed) = (self.session.send(Method::DELETE, url, None).await?, Removed::WithoutFiles);
+        }
+        if !is_missing(&answer) {
+            self.session.check("drop the table", &answer)?;
+        }
+        Ok(removed)
     }
 
-    /// Makes something, unless it exists.
-    async fn make(&self, task: &str, path: &[&str], body: Vec<u8>) -> Result<(), Halt> {
-        let answer = self.session.send(Method::POST, self.url(path).await?, Some(body)).await?;
-        if answer.status == StatusCode::CONFLICT { Ok(()) } else { self.session.check(task, &answer) }
+    /// Fails unless the catalog has made something, or has it already.
+    fn made(&self, task: &str, answer: &Response) -> Result<(), Halt> {
+        if answer.status == StatusCode::CONFLICT { Ok(()) } else { self.session.check(task, answer) }
     }
 
     fn loaded(&self, task: &str, answer: &Response) -> Result<Loaded, Halt> {
@@ -163,6 +188,13 @@ impl Rest {
         let prefix = overrides.into_iter().chain(defaults).find_map(|it| it.prefix).unwrap_or_default();
         Ok(prefix.split('/').filter(|it| !it.is_empty()).chain(["namespaces"]).collect::<Vec<_>>().join("/"))
     }
+}
+
+/// `None` without a bucket, or if the delivery reaches another store.
+fn own_location(node: &Node, table: &TableSettings) -> Option<String> {
+    let bucket = node.bucket.as_ref().filter(|it| !matches!(it, BucketConfig::Directory(_)))?;
+    let url = format!("{}/{TABLES_FOLDER}/{}.{}", bucket.url().trim_end_matches('/'), table.namespace, table.name);
+    table.aws.endpoint.is_none().then_some(url)
 }
 
 fn to_json(body: &impl Serialize) -> Vec<u8> {

@@ -50,6 +50,7 @@ impl Session {
         let login = match &catalog.login {
             Some(CatalogLogin::Token(token)) => Login::bearer(token.expose())?,
             Some(CatalogLogin::SigV4(service)) => Login::aws(node, &base, service, aws)?,
+            None if let Some(service) = outbound::aws_catalog(&base) => Login::aws(node, &base, service, aws)?,
             Some(CatalogLogin::OAuth(_)) | None => Login::None,
         };
         let outbound = Outbound::new(node, ca_pem, login, LIMITS)?;

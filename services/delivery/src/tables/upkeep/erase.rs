@@ -149,6 +149,14 @@ async fn delete_before(table: &Table, sweeper: &mut Sweeper, cut: i64) -> Result
     }
     table.job.step("table-erase-fenced");
     sweeper.release(table, expire::chosen(table, &|metadata| expirable(metadata, cut)).await?);
+    if place::is_in_s3_tables(table.store.folder.url()) {
+        let metadata = table.head().await?.metadata;
+        let stay =
+            "Earlier files stay until S3 Tables removes them with the table's other unreferenced files.".to_owned();
+        return Ok(
+            (!is_rolled_back(&metadata, cut)).then(|| survivors(&metadata, cut).into_iter().chain([stay]).collect())
+        );
+    }
     // This comes first, because an upload that finishes meanwhile leaves a file for the sweep.
     place::remove_partial_uploads(&table.job.node, &table.store.folder).await?;
     let (metadata, foreign) = sweeper.sweep_now(table).await?;

@@ -17,6 +17,7 @@ use weir_table::iceberg::metadata::Metadata;
 use weir_table::iceberg::snapshot::Change;
 
 use crate::halt::Halt;
+use crate::place::is_in_s3_tables;
 use crate::tables::ledger::Ledger;
 use crate::tables::store::{MAX_REQUESTS, Store};
 use crate::tables::table::{Head, Table};
@@ -60,7 +61,11 @@ impl Sweeper {
 
     pub(super) async fn sweep_if_due(&mut self, table: &Table) -> Result<(), Halt> {
         let pause = if self.released.is_empty() && self.unused.is_empty() { ORPHAN_AGE } else { self.grace };
-        if self.last_sweep.is_some_and(|last| last.elapsed() < pause) || !table.last_seen().may_be_cleaned() {
+        let metadata = table.last_seen();
+        if self.last_sweep.is_some_and(|last| last.elapsed() < pause)
+            || !metadata.may_be_cleaned()
+            || is_in_s3_tables(&metadata.location)
+        {
             return Ok(());
         }
         self.sweep(table).await
