@@ -65,7 +65,9 @@ def test_a_large_topic_is_read_from_its_end_and_the_remark_is_true(laptop):
     topic = laptop.topic(partitions=2)
     records = [{"value": json.dumps({"n": n, "pad": "x" * 1000}), "partition": n % 2, "timestamp": 1000 * (n + 1)} for n in range(6000)]
     laptop.produce(topic, records)
-    query = f'select _kafka_partition, min(_offset), max(_offset), count(n) from "{topic}" group by 1 order by 1'
+    query = f'select _kafka_partition, min(_offset), max(_offset), count(n) from newest."{topic}" group by 1 order by 1'
+    whole = laptop.weir("sql", query.replace("newest.", ""), "--max-bytes", "3MB", check=False)
+    assert (whole.returncode, whole.stdout) == (1, "") and f'newest."{topic}"' in whole.stderr and "only the newest" not in whole.stderr
     for limit, least, most in (("3MB", 2000, 3000), ("200kB", 100, 200)):
         rows, remarks = sql(laptop, query, "--max-bytes", limit)
         starts = [int(start) for start in re.findall(r"from offset (\d+)", remarks)]
@@ -239,7 +241,7 @@ def test_timestamps_out_of_order_falsify_neither_since_nor_the_remark(laptop):
     topic = laptop.topic(settings={"retention.ms": -1})
     now_ms = int(time.time() * 1000)
     laptop.produce(topic, [{"value": json.dumps({"pad": "x" * 1000}), "timestamp": 1000 if n % 2 else now_ms} for n in range(400)])
-    rows, remarks = sql(laptop, query := f'select count(*) from "{topic}"', "--since", "1h")
+    rows, remarks = sql(laptop, query := f'select count(*) from newest."{topic}"', "--since", "1h")
     assert rows == [(200,)] and "(200 records)" in remarks
     remarks = sql(laptop, query, "--max-bytes", "100kB")[1]
     assert "only the newest" in remarks and "before 1970" not in remarks

@@ -1,6 +1,7 @@
 //! From a query to its views: the tables that it names with their uncommitted records, and then the topics.
 //!
-//! A table hides the topic of the same name, which stays available as `topics.NAME`.
+//! A table hides the topic of the same name, which stays available as `topics.NAME`. A topic that exceeds the memory fails its
+//! views, except `newest.NAME`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,13 +14,15 @@ use weir_delivery::tables::served::DataFiles;
 
 use crate::files::{Files, Reader, is_in_bucket};
 use crate::gaps::Gaps;
-use crate::hints;
 use crate::topic::{self, Selection};
 use crate::views::Views;
 use crate::words::{LATEST, Words, is_named_in};
+use crate::{hints, syntax};
 
 /// The schema in which every topic has its name.
 pub(crate) const TOPICS: &str = "topics";
+/// The schema in which a topic may lack its older records.
+pub(crate) const NEWEST: &str = "newest";
 /// The most topics of one query.
 const MAX_TOPICS: usize = 32;
 /// The records from which the console describes a topic. Its editor does that for completion.
@@ -104,9 +107,10 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
     let needs_content = !words.needs_only_positions();
     let only_names = words.only_names();
     let mut left = topics.len() as u64;
-    for (topic, view_names) in topics {
+    for (topic, mut view_names) in topics {
         let share_bytes = views.files.room_bytes / left;
-        let (max_bytes, limit) = if is_confined && words.is_description() {
+        let is_sample = is_confined && words.is_description();
+        let (max_bytes, limit) = if is_sample {
             (share_bytes.min(SAMPLE_BYTES), "the sample that DESCRIBE reads")
         } else {
             (share_bytes, views.files.limit_name())
@@ -119,6 +123,14 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
         }
         let query = match topic::view(client, &topic, selection, &mut views.files).await {
             Ok(view) => {
+                if view.lacks_older_records && !is_sample {
+                    let failure = views.failure(&too_large(&topic, limit, is_confined));
+                    let whole = view_names.extract_if(.., |name| !is_in(name, NEWEST));
+                    whole.for_each(|name| views.add_view(&name, &failure));
+                    if view_names.is_empty() {
+                        continue;
+                    }
+                }
                 views.lacks_records |= view.lacks_records;
                 let mut gaps = Gaps::of(&topic, &view.columns, known_words);
                 // The brokers may have told of a limit already.
@@ -138,6 +150,22 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
     Ok(views.finished())
 }
 
+fn too_large(topic: &str, limit: &str, is_confined: bool) -> String {
+    let other = if is_confined { "" } else { "pass --since, " };
+    format!(
+        "topic {topic} exceeds {limit}: read its newest records as {NEWEST}.{}, {other}or make a table",
+        syntax::identifier(topic)
+    )
+}
+
+fn is_in(name: &[String], schema: &str) -> bool {
+    matches!(name, [.., last, _] if last.eq_ignore_ascii_case(schema))
+}
+
+fn is_of_topic(name: &[String]) -> bool {
+    is_in(name, TOPICS) || is_in(name, NEWEST)
+}
+
 /// Whether a name in a query is one of the views of a table. Without a `namespace`, the table may be in any.
 fn means_table(parts: &[String], namespace: Option<&str>, table: &str) -> bool {
     let (schema, name) = match parts {
@@ -147,7 +175,7 @@ fn means_table(parts: &[String], namespace: Option<&str>, table: &str) -> bool {
         [] => return false,
     };
     let name = name.to_ascii_lowercase();
-    namespace.map_or(!schema.eq_ignore_ascii_case(TOPICS), |namespace| namespace.eq_ignore_ascii_case(schema))
+    namespace.map_or(!is_of_topic(parts), |namespace| namespace.eq_ignore_ascii_case(schema))
         && (name == table || name.strip_suffix(LATEST) == Some(table))
 }
 
@@ -235,7 +263,8 @@ async fn topics_of(
     let mut topics = BTreeMap::<String, BTreeSet<Vec<String>>>::new();
     for topic in asked {
         // A table keeps its name even if DuckDB cannot define its view.
-        let names = [vec![topic.clone()], vec![TOPICS.to_owned(), topic.clone()]];
+        let names =
+            [vec![topic.clone()], vec![TOPICS.to_owned(), topic.clone()], vec![NEWEST.to_owned(), topic.clone()]];
         topics.insert(topic.clone(), names.into_iter().filter(|parts| !is_table(parts)).collect());
     }
     let others: BTreeSet<&[String]> = mentions.iter().copied().filter(|parts| !is_table(parts)).collect();
@@ -245,7 +274,7 @@ async fn topics_of(
     let metadata = client.refresh(None, false).await?;
     for &parts in &others {
         let (name, lacks_quotes) = match parts {
-            [schema, name] if schema.eq_ignore_ascii_case(TOPICS) => (name.clone(), false),
+            [_, name] if is_of_topic(parts) => (name.clone(), false),
             parts => (parts.join("."), parts.len() > 1),
         };
         let alike: Vec<_> = metadata.topics.keys().filter(|topic| topic.eq_ignore_ascii_case(&name)).collect();

@@ -9,7 +9,7 @@ use weir_table::mask::Mask;
 use weir_table::rows::{Mode, Rows};
 use weir_table::types::{Field, Schema};
 
-use crate::gather::TOPICS;
+use crate::gather::{NEWEST, TOPICS};
 use crate::syntax::{readable_identifier, type_of};
 use crate::words::LATEST;
 
@@ -19,6 +19,8 @@ pub struct Relation {
     pub name: String,
     /// The name as it is typed, in quotes only if it needs them.
     pub sql: String,
+    /// The same for a query that needs only some rows, and must work at any size.
+    pub sample_sql: String,
     /// Its kind.
     pub kind: RelationKind,
     /// Its columns. A topic has only those that every record has.
@@ -104,7 +106,10 @@ impl Relation {
     fn new(schema: Option<&str>, name: &str, kind: RelationKind, columns: Vec<Column>) -> Self {
         let parts: Vec<_> = schema.into_iter().chain([name]).collect();
         let quoted: Vec<_> = parts.iter().map(|part| readable_identifier(part)).collect();
-        Self { name: parts.join("."), sql: quoted.join("."), kind, columns }
+        let sql = quoted.join(".");
+        let sample_sql =
+            if kind == RelationKind::Topic { format!("{NEWEST}.{}", readable_identifier(name)) } else { sql.clone() };
+        Self { name: parts.join("."), sql, sample_sql, kind, columns }
     }
 }
 

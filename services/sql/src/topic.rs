@@ -62,6 +62,8 @@ pub(crate) struct TopicView {
     pub(crate) remarks: Vec<String>,
     /// Whether records of the selection are missing, or lack their fields.
     pub(crate) lacks_records: bool,
+    /// Whether the selection exceeds its limit.
+    pub(crate) lacks_older_records: bool,
 }
 
 /// The records of one round or of several.
@@ -116,7 +118,7 @@ pub(crate) async fn view(
         query = with_letter_columns(&query, &columns);
     }
     let remarks = remarks.iter().map(|remark| format!("topic {topic}: {remark}")).collect();
-    Ok(TopicView { query, columns, remarks, lacks_records })
+    Ok(TopicView { query, columns, remarks, lacks_records, lacks_older_records: !unread.is_empty() })
 }
 
 /// The cause in words, and the next step if a partition is offline.

@@ -44,7 +44,7 @@ pub(crate) struct Arguments {
     /// Read topics from this long ago, such as 1h, instead of from their beginning.
     #[arg(long, value_name = "DURATION", value_parser = quantity::duration)]
     since: Option<Duration>,
-    /// The most records that are read into memory. Of a larger topic, the newest are read.
+    /// The most records that are read into memory. A larger topic can be read only in part, as newest.NAME.
     #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = quantity::size_bytes)]
     max_bytes: u64,
     /// A topic that standard input or the prompt queries. Repeat it for more.

@@ -71,7 +71,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
 }
 
 fn editor(visit: &Visit, query: &str, relations: &[Relation]) -> Html {
-    let example = text::plain(&preview(example_relation(relations).map_or("orders", |it| it.sql.as_str())));
+    let example = text::plain(&preview(example_relation(relations).map_or("orders", |it| it.sample_sql.as_str())));
     html! {
         form #editor action=(visit.link("sql")) {
             (Field::hidden(visit, "saved"))
@@ -126,7 +126,7 @@ fn preview(relation: impl Display) -> String {
 
 /// Queries to begin with.
 fn first_steps(visit: &Visit, relations: &[Relation]) -> Html {
-    let Some(Relation { sql: from, name, .. }) = example_relation(relations) else {
+    let Some(Relation { sql: from, sample_sql, name, .. }) = example_relation(relations) else {
         return parts::empty("Nothing to query yet", "Each topic and table that you may read appears here.", "");
     };
     let by_minute = format!(
@@ -136,7 +136,7 @@ fn first_steps(visit: &Visit, relations: &[Relation]) -> Html {
     let by_key =
         format!("select _key, count(*) as records\nfrom {from}\ngroup by _key\norder by records desc\nlimit 10");
     let examples = [
-        ("Some records", preview(from), Shape::Table),
+        ("Some records", preview(sample_sql), Shape::Table),
         ("Records by minute", by_minute, Shape::Line),
         ("The busiest keys", by_key, Shape::Bar),
     ];
@@ -166,7 +166,7 @@ fn catalog(visit: &Visit, relations: &[Relation]) -> Html {
                         (icon::icon(if is_topic { icon::TOPICS } else { icon::TABLE }))
                         (text::name(&relation.name))
                     }
-                    a href=(visit.link("sql").with("q", preview(&relation.sql))) { "Show 100 rows" }
+                    a href=(visit.link("sql").with("q", preview(&relation.sample_sql))) { "Show 100 rows" }
                 }
             }
             @if relations.len() > MAX_LISTED {
