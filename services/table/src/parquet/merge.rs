@@ -114,6 +114,8 @@ impl Merge {
                 && let Some(origin) = group.input.origin(leaf)?
                 && let chunk = reader.metadata().column(origin.column)
                 && *chunk.column_descr() == *wanted
+                // `footer` takes the statistics from some chunks, but the manifest needs them.
+                && (chunk.statistics().is_some() || wanted.max_rep_level() > 0)
             {
                 merged.append_column(&group.input.bytes, unchanged(reader.metadata(), chunk))?;
                 continue;
