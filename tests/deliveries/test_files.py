@@ -120,7 +120,7 @@ def test_no_value_leads_out_of_its_folder(laptop, db):
     topic = filled(laptop, [*(json.dumps({"c": value}) for value in values), "{}"])
     files = Files(laptop, topic, "--prefix", "{value.c}/c={value.c}", interval="1h")
     *short, long = [folder.split("/")[0] for folder in files.folders(9)]
-    assert short == ["%2E.%2F..%2Fa%20b", "%2E.", "%5Fstaged", "7", "Köln", "unknown"] and len(long) == 64
+    assert short == ["%2E%2E", "%2E.%2F..%2Fa%20b", "%5Fstaged", "7", "Köln", "unknown"] and len(long) == 64
     read = db.execute("SELECT c FROM read_json(?, hive_partitioning = true)", [f"{files.place}/**/*.jsonl"]).fetchall()
     assert len(read) == 9 and {("../../a b",), ("Köln",), (None,)} < set(read)
 

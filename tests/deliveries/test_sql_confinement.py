@@ -132,7 +132,8 @@ def test_a_file_from_a_part_of_a_topic_says_so_in_its_name(cluster):
     assert ask(cluster, query).headers.get_filename() == "query.csv"
     for _ in range(7):
         cluster.produce(topic, ["x" * 100_000] * 100)
-    assert ask(cluster, query).headers.get_filename() == "query-of-some-records.csv"
+    assert f"topic {topic} exceeds console.sql.memory.bytes" in ask(cluster, query)
+    assert ask(cluster, query.replace("from ", "from newest.")).headers.get_filename() == "query-of-some-records.csv"
 
 
 def test_rows_and_memory_are_limited(cluster):
