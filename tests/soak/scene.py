@@ -114,7 +114,8 @@ class Scene:
         for topic, settings in TOPICS.items():
             self.create(topic, settings)
         cluster.weir("topic", "create", "moved", "--partitions", MOVED_PARTITIONS, "--replication-factor", 2)
-        cluster.weir("queue", "create", "jobs", "--partitions", 3, "--backoff", "1s", "--order-by-key")
+        # Nothing here settles its dead letters, for which retention would wait.
+        cluster.weir("queue", "create", "jobs", "--partitions", 3, "--backoff", "1s", "--order-by-key", "--expire")
         source.weir("topic", "create", "linked", "--partitions", 3)
         cluster.weir("link", "create", "source", "--from", source.bootstrap, "--topics", "linked", "--without", "acls,quotas,schemas,users")
         eventually(lambda: cluster.weir("topic", "describe", "linked"))
